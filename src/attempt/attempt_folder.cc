@@ -8,14 +8,18 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
+#include <map>
 #include <string_view>
 #include <utility>
 
 #include "attempt/keeper/keeper_journal.h"
 #include "gpl/artifact/chunk.h"
 #include "gpl/artifact/delivery.h"
+#include "gpl/artifact/folder.h"
 #include "gpl/artifact/made_files.h"
+#include "gpl/attempt/lent_work.h"
 #include "gpl/attempt/output_links.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
@@ -66,7 +70,7 @@ Result<std::optional<posix::Record>> read_mark(int folder, const char* name) {
 
 std::string format_left_out(const artifact::Entry& entry) {
   constexpr std::size_t shown_bytes = 32;  // of each end
-  const std::string& path = entry.path;
+  const std::string path = relative_path(entry.path);
   const bool is_directory = entry.type == artifact::EntryType::directory;
   return std::string("cannot save output ") + (is_directory ? "directory " : "file ") +
          in_quotes(path.substr(0, shown_bytes)) + "..." +
@@ -85,6 +89,31 @@ Status write_left_out(int folder, const std::vector<artifact::Entry>& entries) {
                               " more output files or directories: their paths are longer than "
                               "4,095 bytes");
   return posix::replace_file_at(folder, "left_out", record.encode(), posix::Durability::synced);
+}
+
+Status move_output_files(const AttemptFolder& attempt, const std::string& directory,
+                         std::vector<artifact::Entry> files) {
+  std::map<std::size_t, std::vector<artifact::Entry>> levels;
+  for (artifact::Entry& file : files) {
+    const std::size_t level = directory.empty() ? 0 : split_level(file.path).level;
+    if (level > 0) file.path.erase(0, file.path.find('/') + 1);
+    levels[level].push_back(std::move(file));
+  }
+  for (const auto& [level, entries] : levels) {
+    const std::string from = attempt.work_path() + "/" + std::string(ancestor_of(directory, level));
+    const std::string to = attempt.files_path() + "/" + stored_path(level, "");
+    if (level > 0 && ::mkdir(to.c_str(), 0700) != 0 && errno != EEXIST)
+      return posix::io_error("cannot create directory " + to);
+    const Result<artifact::Delivered> moved =
+        artifact::deliver(from, entries, to, artifact::Handover::move, {}, posix::Durability::none,
+                          artifact::NameCheck::skipped);
+    if (!moved.ok()) return moved.error();
+    if (moved.value().failed.empty()) continue;
+    const artifact::Undelivered& first = moved.value().failed.front();
+    return Error{Code::io, "cannot save output file " + first.entry.path + ", which " +
+                               first.reason + ". It is still in " + from};
+  }
+  return success();
 }
 
 }  // namespace
@@ -198,6 +227,62 @@ bool AttemptFolder::give_work(const AttemptFolder& to) const {
   return false;
 }
 
+Status AttemptFolder::make_directory(const std::string& directory) {
+  if (directory == made_directory_) return success();
+  empty_work_.clear();
+  const std::string old = std::exchange(made_directory_, {});
+  if (!old.empty())
+    if (Status removed =
+            posix::remove_tree_at(folder_.get(), "work/" + old.substr(0, old.find('/')));
+        !removed.ok())
+      return removed;
+  made_directory_ = directory;
+  if (directory.empty()) return success();
+  posix::Fd parent(::openat(folder_.get(), "work", folder_flags));
+  for (const std::string_view part : split(directory, '/')) {
+    const std::string name(part);
+    if (::mkdirat(parent.get(), name.c_str(), 0700) != 0)
+      return posix::io_error("cannot create directory " + work_path() + "/" + directory);
+    parent.reset(::openat(parent.get(), name.c_str(), folder_flags));
+  }
+  return success();
+}
+
+Status AttemptFolder::write_layout() const {
+  if (made_directory_.empty() || ::symlinkat(made_directory_.c_str(), folder_.get(), "layout") == 0)
+    return success();
+  return posix::io_error("cannot create " + path_ + "/layout");
+}
+
+JobLayout AttemptFolder::read_layout() const {
+  if (const Result<AttemptOrder> order = read_order(); order.ok())
+    return layout_of(order.value().description.spec);
+  return {artifact::read_link(folder_.get(), "layout").value_or("")};
+}
+
+bool AttemptFolder::has_untouched_work() const {
+  const std::string path = made_directory_.empty() ? "work" : "work/" + made_directory_;
+  empty_work_.resize(depth_of(path));
+  std::string_view directory = path;
+  std::string_view child;
+  for (posix::EmptyFolder& level : empty_work_) {
+    if (!level.is_at(folder_.get(), std::string(directory), child)) return false;
+    child = directory.substr(directory.rfind('/') + 1);
+    directory = ancestor_of(directory, 1);
+  }
+  return true;
+}
+
+Status AttemptFolder::write_project_path(const std::string& path) {
+  if (std::exchange(has_project_path_, !path.empty())) ::unlinkat(folder_.get(), "project", 0);
+  if (path.empty() || ::symlinkat(path.c_str(), folder_.get(), "project") == 0) return success();
+  return posix::io_error("cannot create " + path_ + "/project");
+}
+
+std::string AttemptFolder::project_path_in(const std::string& attempt) {
+  return artifact::read_link(AT_FDCWD, (attempt + "/project").c_str()).value_or("");
+}
+
 Status AttemptFolder::take_staged(const std::string& from) const {
   for (const char* name : {"work", "staged"})
     if (::renameat(AT_FDCWD, (from + "/" + name).c_str(), folder_.get(), name) != 0)
@@ -257,7 +342,7 @@ Status AttemptFolder::write_interrupted(const std::vector<std::string>& paths) c
                                 posix::Durability::none);
 }
 
-Result<bool> AttemptFolder::set_aside_interrupted() const {
+Result<bool> AttemptFolder::set_aside_interrupted(const JobLayout& layout) const {
   constexpr std::size_t max_record_bytes = std::size_t{512} << 20U;
   const Result<std::string> bytes =
       posix::read_file_at(folder_.get(), "interrupted", max_record_bytes);
@@ -273,34 +358,39 @@ Result<bool> AttemptFolder::set_aside_interrupted() const {
     return posix::Fd(::openat(at, name.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
   };
   for (std::string path : record.value().all("path")) {
-    std::vector<std::string_view> parts = split(path, '/');
+    const std::string target = placed_path(layout.directory, interrupted_directory).value_or("") +
+                               "/" + enclosed_path(path);
+    std::vector<std::string_view> parts = split(target, '/');
     const std::string name(parts.back());
     parts.pop_back();
-    posix::Fd parent = open_directory(root, interrupted_directory);
+    posix::Fd parent = open_directory(root, ".");
     for (const std::string_view part : parts)
       parent = open_directory(parent.get(), std::string(part));
-    if (!posix::rename_job_path(root, path, parent.get(), name) && errno != ENOENT)
-      return posix::io_error("cannot move " + path + ", which may be incomplete");
+    const auto placed = [&] { return placed_path(layout.directory, path).value_or(""); };
+    if (!posix::rename_job_path(root, placed(), parent.get(), name) && errno != ENOENT)
+      return posix::io_error("cannot move " + relative_path(path) + ", which may be incomplete");
     for (bool is_removed = true; is_removed && path.find('/') != std::string::npos;) {
       path.resize(path.rfind('/'));
-      is_removed = posix::unlink_job_path(root, path, AT_REMOVEDIR);
+      is_removed = posix::unlink_job_path(root, placed(), AT_REMOVEDIR);
     }
   }
   return true;
 }
 
-Result<bool> AttemptFolder::collect(const artifact::StartMark& mark) const {
+Result<bool> AttemptFolder::collect(const artifact::StartMark& mark,
+                                    const JobLayout& layout) const {
   const Result<bool> has_work = posix::exists_at(folder_.get(), "work");
   if (!has_work.ok()) return has_work.error();
   if (!has_work.value()) return false;
-  Result<artifact::MadeFiles> made = artifact::made_files(work_path(), mark);
+  Result<artifact::MadeFiles> made = artifact::made_files(work_path(), mark, layout.directory);
   if (!made.ok()) return made.error();
   const auto is_as_staged = [&] {
     // The copy of an isolated job is not reused, and the paths in it cannot be trusted.
     if (!made.value().rest_is_as_staged || posix::isolates_jobs()) return false;
     const auto& folders = made.value().folders;
     return std::all_of(folders.rbegin(), folders.rend(), [&](const std::string& folder) {
-      const std::string path = work_path() + "/" + folder;
+      const std::string path =
+          work_path() + "/" + placed_path(layout.directory, folder).value_or(folder);
       // Another that is not empty has staged files, which were moved with it.
       return path.ends_with("/__pycache__") ? posix::remove_tree_at(AT_FDCWD, path).ok()
                                             : ::rmdir(path.c_str()) == 0;
@@ -313,16 +403,12 @@ Result<bool> AttemptFolder::collect(const artifact::StartMark& mark) const {
   if (!too_long.empty())
     if (Status recorded = write_left_out(folder_.get(), too_long); !recorded.ok())
       return recorded.error();
-  if (Status rewritten = make_links_relative(*this, made.value().files); !rewritten.ok())
+  if (Status rewritten = make_links_relative(*this, layout, made.value().files); !rewritten.ok())
     return rewritten.error();
-  const Result<artifact::Delivered> moved =
-      artifact::deliver(work_path(), made.value().files, files_path(), artifact::Handover::move, {},
-                        posix::Durability::none, artifact::NameCheck::skipped);
-  if (!moved.ok()) return moved.error();
-  if (moved.value().failed.empty()) return is_as_staged();
-  const artifact::Undelivered& first = moved.value().failed.front();
-  return Error{Code::io, "cannot save output file " + first.entry.path + ", which " + first.reason +
-                             ". It is still in " + work_path()};
+  if (Status moved = move_output_files(*this, layout.directory, std::move(made.value().files));
+      !moved.ok())
+    return moved.error();
+  return is_as_staged();
 }
 
 Result<std::vector<std::string>> AttemptFolder::left_out() const {
@@ -355,6 +441,10 @@ Result<std::vector<artifact::Entry>> AttemptFolder::files() const {
   return std::move(kept).value().files;
 }
 
-Status AttemptFolder::remove_work() const { return posix::remove_tree_at(folder_.get(), "work"); }
+Status AttemptFolder::remove_work() const {
+  Status removed = posix::remove_tree_at(folder_.get(), "work");
+  if (removed.ok()) ::unlinkat(folder_.get(), "layout", 0);
+  return removed;
+}
 
 }  // namespace gpl::attempt

@@ -10,7 +10,9 @@
 #include <optional>
 #include <utility>
 
+#include "gpl/artifact/folder.h"
 #include "gpl/attempt/lent_work.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/file_system.h"
@@ -39,6 +41,18 @@ bool empty_file(int folder, const std::string& name) {
   return file.valid();
 }
 
+/// Empties a directory that has only what AttemptFolder::make_directory has created.
+bool remove_empty_chain(int parent, const std::string& name,
+                        std::size_t levels = max_parent_levels) {
+  const Result<artifact::Folder> directory = artifact::Folder::read(parent, name);
+  if (!directory.ok() || directory.value().names.size() > 1 || levels == 0) return false;
+  const int at = directory.value().fd.get();
+  return std::ranges::all_of(directory.value().names, [&](const posix::FolderName& child) {
+    return remove_empty_chain(at, child.name, levels - 1) &&
+           ::unlinkat(at, child.name.c_str(), AT_REMOVEDIR) == 0;
+  });
+}
+
 /// Makes what an attempt has left as it was before. False where there is more in it.
 bool is_as_new(int folder) {
   const Result<std::vector<std::string>> names = posix::names_in(folder);
@@ -54,8 +68,9 @@ bool is_as_new(int folder) {
   }
   for (const std::string& name : names.value())
     if (name != "work" && !empty_file(folder, name)) return false;
-  return has_work ? posix::is_empty_private_folder(folder, "work")
-                  : ::mkdirat(folder, "work", 0700) == 0;
+  return has_work
+             ? remove_empty_chain(folder, "work") && posix::is_empty_private_folder(folder, "work")
+             : ::mkdirat(folder, "work", 0700) == 0;
 }
 
 }  // namespace
@@ -110,6 +125,7 @@ std::optional<AttemptFolder> AttemptFolders::take_spare() {
   if (spares_.empty()) return std::nullopt;
   AttemptFolder taken = std::move(spares_.back());
   spares_.pop_back();
+  if (!taken.make_directory("").ok()) return std::nullopt;
   return taken;
 }
 
@@ -172,6 +188,7 @@ Result<std::vector<Fence>> AttemptFolders::list() const {
 Result<std::string> AttemptFolders::discard(const Fence& attempt) const {
   const std::string name = AttemptFolder::name_of(attempt);
   const std::string gone = next_discarded(name);
+  if (!locate_work(path_of(name)).ends_with("/work")) (void)reclaim_work(path_of(name));
   if (::renameat(folder_.get(), name.c_str(), folder_.get(), gone.c_str()) == 0) return gone;
   if (errno == ENOENT) return std::string();
   return posix::io_error("cannot discard " + path_of(name));

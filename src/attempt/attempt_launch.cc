@@ -21,8 +21,10 @@
 #include "gpl/attempt/device_ledger.h"
 #include "gpl/attempt/docker_lifeline.h"
 #include "gpl/attempt/job_port.h"
+#include "gpl/attempt/lent_work.h"
 #include "gpl/config/configuration.h"
 #include "gpl/config/job_environment.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/packed_environment.h"
 #include "gpl/core/scheduler.h"
 #include "gpl/core/text.h"
@@ -219,7 +221,7 @@ void add_worker_directories(bool is_isolated, std::vector<EnvironmentVariable>& 
 /// `work` is the job's copy, as this process reaches it.
 Result<std::vector<std::string>> whole_command(const JobSpec& spec, const std::string& work) {
   if (!*spec.has_long_command) return spec.command;
-  const Result<posix::Fd> copy = posix::open_folder(work);
+  const Result<posix::Fd> copy = posix::open_job_directory(work);
   if (!copy.ok()) return copy.error();
   const posix::Fd file = posix::open_job_path(copy.value().get(), std::string(command_path),
                                               O_RDONLY | O_NONBLOCK | O_CLOEXEC);
@@ -323,7 +325,8 @@ DeviceTry take_allocated(const AttemptOrder& order, const AttemptSite& site,
   return tried;
 }
 
-/// On a machine without git, programs must still find that it is missing.
+/// For the trees of gpl 0.3.0. On a machine without git, programs must still find that it is
+/// missing.
 void use_git_wrapper(const std::string& staged_files, posix::Command& command) {
   if (!posix::value_in(command.environment, "GPL_GIT_COMMIT")) return;
   const std::string directory = std::string("/") + artifact::GitCopy::wrapper_directory;
@@ -374,6 +377,8 @@ std::vector<PathTest> path_tests_of(const AttemptOrder& order, const AttemptSite
   if (*order.description.requirement.image) {
     static const std::string home = probe::current_user().home;
     tests.emplace_back(home, F_OK);
+    if (const JobSpec& spec = order.description.spec; layout_of(spec).wants_same_path)
+      tests.emplace_back(ancestor_of(spec.folder, project_levels(spec)), real_directory_test);
     for (const auto& [name, value] : order.description.spec.env)
       if (name == "HOME" || name == "TMPDIR") tests.emplace_back(value, F_OK);
   }
@@ -404,7 +409,9 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
                                   const std::string& temp_folder, const AttemptFolder& attempt,
                                   const std::string& staged_files, OtherCards other_cards,
                                   std::uint16_t port, const std::optional<JobAccount>& account) {
-  const std::string work_folder = attempt.work_path();
+  const std::string work_folder = job_directory_in(
+      order.description.checkpoint ? locate_work(attempt.path()) : attempt.work_path(),
+      order.description.spec);
   const PeerOffer& offer = site.offer;
   const JobSpec& spec = order.description.spec;
   if (spec.command.empty()) return Error{Code::invalid, "the job has no command"};
@@ -483,8 +490,11 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
   if (const BatchScript* batch = spec.batch->get()) wrap_batch_script(*batch, work_folder, words);
   if (is_build(job)) words.front() = posix::own_program();
   if (is_gang(job)) words.insert(words.begin(), {own_program, "__node"});
+  if (is_gang(job) && project_levels(spec) > 0)
+    source.asked.push_back(
+        {"_GPL_PROJECT", std::string(ancestor_of(folder, project_levels(spec)))});
   if (job.has_lines) {
-    const Result<posix::Fd> copy = posix::open_folder(staged_files);
+    const Result<posix::Fd> copy = posix::open_job_directory(staged_files);
     if (!copy.ok()) return copy.error();
     Result<std::string> line =
         read_line(std::string(lines_path), source.task.value, copy.value().get());
@@ -494,7 +504,7 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
     source.line = std::move(line).value();
   }
   posix::Command command{std::move(words), job_environment(source), folder, 0, account};
-  if (!*job.requirement.image) use_git_wrapper(staged_files, command);
+  if (!*job.requirement.image && !*spec.layout) use_git_wrapper(staged_files, command);
   return command;
 }
 

@@ -70,4 +70,9 @@ struct DeviceTry {
 /// are chosen here, of all that are free.
 DeviceTry take_devices(AttemptOrder& order, const AttemptSite& site);
 
+/// Returns the directory in which the job's command starts, if its copy is at `work`.
+inline std::string job_directory_in(const std::string& work, const JobSpec& spec) {
+  return *spec.layout ? work + "/" + layout_of(spec).directory : work;
+}
+
 }  // namespace gpl::attempt

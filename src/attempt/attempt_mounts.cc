@@ -1,13 +1,19 @@
 #include "attempt/attempt_mounts.h"
 
+#include <filesystem>
+
 #include <unistd.h>
 
 #include "attempt/attempt_launch.h"
 #include "attempt/gpu_warnings.h"
 #include "attempt/isolation/isolated_files.h"
 #include "attempt/mount_view.h"
+#include "gpl/artifact/folder.h"
 #include "gpl/attempt/job_cache.h"
+#include "gpl/attempt/lent_work.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/posix/file.h"
+#include "gpl/probe/machine.h"
 
 namespace gpl::attempt {
 
@@ -48,12 +54,17 @@ void AttemptMounts::report_visible_gpus(const char* reason) {
 }
 
 std::string AttemptMounts::copy_key() const {
-  return order_.description.tree + (isolation_ ? std::to_string(isolation_->account.uid) : "");
+  return order_.description.tree + layout_of(order_.description.spec).directory +
+         (isolation_ ? "//" + std::to_string(isolation_->account.uid) : "");
 }
 
 Status AttemptMounts::isolate(const std::string& lower) {
-  const auto mounts = prepare_isolated_files(order_, site_, folder_, *isolation_, lower);
+  auto mounts = prepare_isolated_files(order_, site_, folder_, *isolation_, lower);
   if (!mounts.ok()) return mounts.error();
+  if (lower.empty()) {
+    move_to_stable_path();
+    mounts.value().front().path = mounts.value().front().source = work_path_;
+  }
   auto mounted = MountSet::create(space_, mounts.value());
   if (!mounted.ok()) {
     (void)posix::remove_tree_at(folder_.descriptor(), AttemptFolder::overlay_name);
@@ -66,7 +77,70 @@ Status AttemptMounts::isolate(const std::string& lower) {
 }
 
 std::string AttemptMounts::visible_work_path() const {
-  return posix::seen_in(view_holder(), folder_.work_path());
+  return posix::seen_in(view_holder(), work_path_);
+}
+
+std::string AttemptMounts::visible_directory() const {
+  return job_directory_in(visible_work_path(), order_.description.spec);
+}
+
+void AttemptMounts::move_to_stable_path() {
+  const JobDescription& job = order_.description;
+  if (!job.checkpoint || !*job.spec.layout || work_path_ != folder_.work_path()) return;
+  const std::string link = visible_work_path() + "/" + std::string(former_path_link);
+  former_path_ = artifact::read_link(AT_FDCWD, link.c_str()).value_or("");
+  if (!former_path_.starts_with('/') || !lies_in_a_folder(former_path_.substr(1)))
+    former_path_.clear();
+  std::vector<std::string> names;
+  for (const std::string_view name : split(former_path_, '/'))
+    if (name.starts_with(stable_name_prefix)) names.emplace_back(name);
+  names.push_back(std::string(stable_name_prefix) + std::to_string(order_.job.value) + "." +
+                  std::to_string(first_node_of(job, order_.fence.task).value));
+  for (const std::string& name : names)
+    if (lend_work_to_name(folder_.path(), name)) break;
+  work_path_ = locate_work(folder_.path());
+}
+
+void AttemptMounts::return_work() {
+  // After a failure, the peer tries again when it collects the files.
+  if (work_path_ != folder_.work_path() && reclaim_work(folder_.path()).ok())
+    work_path_ = folder_.work_path();
+}
+
+ProjectMount AttemptMounts::project_mount() const {
+  using When = ProjectMount::When;
+  const JobDescription& job = order_.description;
+  const JobLayout& layout = layout_of(job.spec);
+  const bool is_required = *job.requirement.same_path;
+  if (!*job.spec.layout || (!is_required && !layout.wants_same_path && !job.checkpoint)) return {};
+  ProjectMount project;
+  project.source = ancestor_of(job_directory_in(work_path_, job.spec), layout.project_levels);
+  const std::string_view submitted = ancestor_of(job.spec.folder, layout.project_levels);
+  if (is_required || (layout.wants_same_path && former_path_.empty())) {
+    project.target = submitted;
+  } else if (std::error_code missing;
+             !former_path_.empty() &&
+             former_path_ != std::filesystem::weakly_canonical(project.source, missing)) {
+    project.target = former_path_;
+  }
+  if (project.target.empty()) return project;
+  if (!former_path_.empty()) project.checkpoint = relative_path(job.checkpoint->folder);
+  project.former = former_path_;
+  if (*job.requirement.image) {
+    if (is_required || project.target != submitted ||
+        !site_.can_access({project.target, real_directory_test}))
+      project.when = When::in_container;
+  } else if (is_required) {
+    project.when = When::always;
+  } else if (!isolation_ && (view_ || ::geteuid() == 0 || former_path_ == submitted)) {
+    project.when = When::if_missing;
+  }
+  static const std::string home = probe::current_user().home;
+  project.kept = {site_.options.state_folder, order_.allocation.environment,
+                  isolation_ ? isolation_->account.home : home};
+  if (job.requirement.python) project.kept.push_back(job.requirement.python->environment.root);
+  for (const WorkerData& data : worker_data_of(job.spec)) project.kept.push_back(data.path);
+  return project;
 }
 
 /// An environment that has travelled is all jobs'. Its modes keep others from writing, but not
@@ -110,6 +184,7 @@ Status AttemptMounts::complete(std::shared_ptr<JobCache>& cache) {
   if (isolation_ && !mounts_)
     if (Status isolated = isolate(""); !isolated.ok()) return isolated;
   if (!isolation_ && !view_) mount("");
+  if (!isolation_) move_to_stable_path();
   if (!isolation_ || !cache) return success();
   // The mount lasts as long as the namespace, which spares later attempts a request to the helper.
   const Status mounted =
@@ -133,7 +208,8 @@ std::vector<posix::JobMount> AttemptMounts::isolated_mounts() const {
 
 std::string AttemptMounts::staged_files() const {
   // The source of the first mount is the private copy, or the lower layer of its overlay.
-  return mounts_ ? mounts_->mounts().front().source : visible_work_path();
+  return job_directory_in(mounts_ ? mounts_->mounts().front().source : visible_work_path(),
+                          order_.description.spec);
 }
 
 std::vector<std::string> AttemptMounts::take_gpu_warnings() {

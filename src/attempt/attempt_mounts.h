@@ -9,9 +9,13 @@ namespace gpl::attempt {
 class AttemptMounts {
  public:
   /// The arguments must outlive this object. Problems that the job survives go to `notes`.
-  AttemptMounts(AttemptSite& site, const AttemptOrder& order, const AttemptFolder& folder,
+  AttemptMounts(AttemptSite& site, const AttemptOrder& order, AttemptFolder& folder,
                 std::vector<std::string>& notes)
-      : site_(site), order_(order), folder_(folder), notes_(notes) {}
+      : site_(site),
+        order_(order),
+        folder_(folder),
+        notes_(notes),
+        work_path_(folder.work_path()) {}
 
   void set_isolation(Boxed<Isolation> isolation) { isolation_ = std::move(isolation); }
   /// Null unless it runs under an account of its own.
@@ -34,6 +38,14 @@ class AttemptMounts {
   /// The path by which this process reaches the job's directory, through its overlay if it has one.
   /// The overlay of an isolated job is out of reach.
   std::string visible_work_path() const;
+  /// The same for the directory in which the command starts.
+  std::string visible_directory() const;
+  /// The real path of `work`. `complete` moves that of a job with a checkpoint.
+  const std::string& work_path() const { return work_path_; }
+  /// Undoes that move, once the attempt has no processes.
+  void return_work();
+  /// Requires `complete`.
+  ProjectMount project_mount() const;
   /// A directory in which this process can read the job's input files.
   std::string staged_files() const;
 
@@ -50,11 +62,14 @@ class AttemptMounts {
   bool has_nvidia_card() const;
   void report_visible_gpus(const char* reason);
   Status isolate(const std::string& lower);
+  void move_to_stable_path();
 
   AttemptSite& site_;
   const AttemptOrder& order_;
-  const AttemptFolder& folder_;
+  AttemptFolder& folder_;
   std::vector<std::string>& notes_;
+  std::string work_path_;
+  std::string former_path_;  ///< of the project, in the attempt that saved the checkpoint
   Boxed<Isolation> isolation_;
   std::shared_ptr<MountView> view_;
   std::shared_ptr<JobNamespace> space_;

@@ -8,10 +8,12 @@
 #include <utility>
 
 #include <csignal>
+#include <filesystem>
 #include "attempt/attempt_launch.h"
 #include "attempt/attempt_mounts.h"
 #include "attempt/attempt_stop.h"
 #include "attempt/container_launch.h"
+#include "attempt/gpu_warnings.h"
 #include "attempt/guard.h"
 #include "attempt/in_place_directory.h"
 #include "attempt/isolation/errands.h"
@@ -19,8 +21,10 @@
 #include "attempt/requeue_policy.h"
 #include "gpl/attempt/job_cache.h"
 #include "gpl/attempt/job_port.h"
+#include "gpl/attempt/mount_point.h"
 #include "gpl/attempt/output_links.h"
 #include "gpl/attempt/terminal.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/one_of.h"
 #include "gpl/core/service.h"
 #include "gpl/posix/clock.h"
@@ -51,10 +55,14 @@ posix::Watch AttemptSite::watch(int descriptor, posix::Ready ready,
   return watch.ok() ? std::move(watch).value() : posix::Watch();
 }
 
+bool passes(const PathTest& test) {
+  return test.second == real_directory_test ? first_missing_directory(test.first).empty()
+                                            : ::access(test.first.c_str(), test.second) == 0;
+}
+
 bool AttemptSite::can_access(const PathTest& test) const {
   const auto known = tested_paths.find(test);
-  return known != tested_paths.end() ? known->second
-                                     : ::access(test.first.c_str(), test.second) == 0;
+  return known != tested_paths.end() ? known->second : passes(test);
 }
 
 AttemptRun::AttemptRun(AttemptSite& site, AttemptOrder order, AttemptFolder folder,
@@ -114,7 +122,7 @@ void AttemptRun::begin(std::vector<wire::Secret> secrets) {
   secrets_ = std::move(secrets);
   // Only a guard follows such links, and a warm interpreter's is not involved in a call.
   if (const JobSpec& spec = order_.description.spec;
-      spec.calls && has_outward_output_links(literal_outputs(spec), mounts_->visible_work_path()))
+      spec.calls && has_outward_output_links(literal_outputs(spec), mounts_->visible_directory()))
     runner_ = std::make_unique<GuardRunner>(site_.family);
   phase_ = Phase::placing;
 }
@@ -197,6 +205,7 @@ void AttemptRun::step(Moment now) {
   carry(now);
   if (phase_ != Phase::closing || !take_rest(now)) return;
   phase_ = Phase::over;
+  mounts_->return_work();
   cache_.reset();
   if (const auto* exited = std::get_if<Exited>(&*outcome_); container_ && exited != nullptr)
     if (auto failure = container_->find_start_failure(exited->code, sole_error_output()))
@@ -356,9 +365,13 @@ Status AttemptRun::prepare_command() {
   if (!command.ok()) return command.error();
   if (cache_) cache_->add_variables(command.value().environment);
   command.value().view = mounts_->view_holder();
+  project_ = mounts_->project_mount();
+  if (!project_.target.empty())
+    for (const char* name : {"TMPDIR", "VIRTUAL_ENV", "CONDA_PREFIX"})
+      project_.kept.emplace_back(posix::value_in(command.value().environment, name).value_or(""));
   const std::optional<TerminalSize>& terminal = order_.description.spec.terminal;
   if (*order_.description.requirement.image) {
-    auto container = ContainerLaunch::prepare(order_, site_, limits_, command.value());
+    auto container = ContainerLaunch::prepare(order_, site_, limits_, command.value(), project_);
     if (!container.ok()) return container.error();
     container_ = std::make_unique<ContainerLaunch>(std::move(container).value());
     if (cache_) container_->share_directory(cache_->path());
@@ -427,6 +440,8 @@ Launch AttemptRun::common_launch() const {
   launch.is_container = container_ != nullptr;
   launch.cpus = order_.allocation.cpus;
   launch.space = mounts_->space();
+  if (order_.description.spec.staging == StagingMode::copy) launch.work = mounts_->work_path();
+  launch.project = project_;
   return launch;
 }
 
@@ -475,6 +490,7 @@ void AttemptRun::take_event(Moment now, const RunnerEvent& event) {
       Overloaded{[&](const Started& started) {
                    pid_ = started.pid;
                    started_ = now;
+                   note_project_path(started.has_project_mount);
                    limit_to(order_.description.spec.time_limit);
                  },
                  [&](const SpawnFailed& failed) {
@@ -507,9 +523,32 @@ void AttemptRun::take_event(Moment now, const RunnerEvent& event) {
                    if (has_followed_ && pid_ == 0 && !folder_.read_trace().started_at)
                      return begin_anew();
                    if (!ended() || stop_->is_stopping()) stop_->note_exit(now, 128 + SIGKILL);
+                   if (project_.when != ProjectMount::When::never)
+                     remove_mount_points_later(site_.family, project_.target);
                    none_is_left(lost.survivors, "its guard process was killed");
                  }},
       event);
+}
+
+void AttemptRun::note_project_path(bool is_mounted) {
+  const JobDescription& job = order_.description;
+  const JobLayout& layout = layout_of(job.spec);
+  if (!layout.path_warning.empty() &&
+      !(is_mounted && project_.target == ancestor_of(job.spec.folder, layout.project_levels))) {
+    std::vector<std::string> warning = {printable(layout.path_warning)};
+    drop_repeated_warnings(order_.job, warning, site_.gpu_warnings);
+    std::ranges::move(warning, std::back_inserter(warnings_));
+  }
+  if (std::error_code missing; is_mounted || (job.checkpoint && *job.spec.layout))
+    if (const Status written = folder_.write_project_path(
+            is_mounted ? project_.target
+                       : std::filesystem::weakly_canonical(project_.source, missing).string());
+        !written.ok())
+      note(written.error().message);
+  // The commands of `gpl exec` get the same view.
+  project_.checkpoint.clear();
+  if (project_.when == ProjectMount::When::if_missing)
+    project_.when = is_mounted ? ProjectMount::When::always : ProjectMount::When::never;
 }
 
 /// The request replaces the command's outcome and its time limit, but not a loss.
@@ -547,6 +586,11 @@ Outcome AttemptRun::start_failure(const SpawnFailed& failed) const {
     return directory_failure(
         order_.description, failure, site_.offer.name,
         mounts_->isolation() != nullptr ? mounts_->isolation()->account.name : "");
+  if (failure.exit_status == unmounted_project)
+    return FailedToStart{0, 125,
+                         "--same-path: cannot mount the job's copy at " + project_.target + " on " +
+                             site_.offer.name + ": " + posix::errno_text(failure.errno_value) +
+                             ". This needs Linux with user namespaces"};
   if (failure.exit_status != unusable_folder) return failure_of(command_.argv.front(), failure);
   const std::string hint =
       mounts_->isolation() != nullptr && failure.errno_value == EACCES
@@ -590,6 +634,7 @@ void AttemptRun::finish(Outcome outcome) {
   outcome_ = std::move(outcome);
   confirm_loss();
   phase_ = Phase::over;
+  mounts_->return_work();
 }
 
 /// Requires an outcome, and that none of the attempt's processes is left.

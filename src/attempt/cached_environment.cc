@@ -196,9 +196,10 @@ void CachedEnvironment::apply_to(AttemptOrder& order) const {
   JobPython python;
   // With the path that it has at home, `.venv/bin/python` works as the command.
   python.environment.root =
-      order.description.spec.folder + "/" + project_prefix(locked_) +
+      (std::filesystem::path(order.description.spec.folder) / project_prefix(locked_))
+          .lexically_normal() /
       (uses_pixi(locked_) ? ".pixi/envs/" + pixi_environment_name(locked_) : ".venv");
-  python.environment.name = locked_.file;
+  python.environment.name = relative_path(locked_.file);
   python.environment.python = root_ + "/bin/python3";
   python.serves_uv = !uses_pixi(locked_);
   python.activation = locked_.activation;

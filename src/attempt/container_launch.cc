@@ -7,9 +7,12 @@
 #include <set>
 
 #include "attempt/container_signals.h"
+#include "attempt/project_view.h"
 #include "gpl/attempt/docker_lifeline.h"
+#include "gpl/attempt/lent_work.h"
 #include "gpl/config/configuration.h"
 #include "gpl/core/container.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/random.h"
 #include "gpl/posix/this_process.h"
@@ -90,11 +93,26 @@ std::string bind_mount_option(const std::string& source, const std::string& dest
          csv_field("destination=" + destination);
 }
 
+/// A job that resumes at its former path gets the parents of its project there too.
+std::string project_mount_option(const ProjectMount& project) {
+  const std::size_t name = project.target.find("/" + std::string(stable_name_prefix));
+  const std::string_view below =
+      name == std::string::npos ? "" : std::string_view(project.target).substr(name + 1);
+  const std::string_view placed = below.substr(std::min(below.find('/'), below.size()));
+  const std::size_t cut = project.source.ends_with(placed) ? placed.size() : 0;
+  return bind_mount_option(project.source.substr(0, project.source.size() - cut),
+                           project.target.substr(0, project.target.size() - cut));
+}
+
 }  // namespace
 
 Result<ContainerLaunch> ContainerLaunch::prepare(const AttemptOrder& order, const AttemptSite& site,
                                                  const ResourceLimits& limits,
-                                                 const posix::Command& command) {
+                                                 const posix::Command& command,
+                                                 const ProjectMount& project) {
+  const bool mounts_project = project.when == ProjectMount::When::in_container;
+  posix::Command inner = command;
+  if (mounts_project) move_command(inner, project.source, project.target);
   const PeerOffer& offer = site.offer;
   ContainerLaunch launch;
   launch.image_ = **order.description.requirement.image;
@@ -117,7 +135,7 @@ Result<ContainerLaunch> ContainerLaunch::prepare(const AttemptOrder& order, cons
       launch.environment_[name] = std::move(value);
   // The home directory is visible, but the host's packages in it must not replace the image's.
   Variables inside = {{"PYTHONNOUSERSITE", "1"}};
-  for (const std::string& entry : command.environment) {
+  for (const std::string& entry : inner.environment) {
     const auto [name, value] = split_variable(entry);
     if (!describes_host(name) || is_set_by_job(order, name)) inside[name] = value;
   }
@@ -130,7 +148,8 @@ Result<ContainerLaunch> ContainerLaunch::prepare(const AttemptOrder& order, cons
            (*runtime == ContainerRuntime::singularity && each.first.starts_with("SINGULARITY"));
   });
 
-  std::set<std::string> directories = {command.working_folder};
+  std::set<std::string> directories = {std::string(
+      ancestor_of(command.working_folder, depth_of(layout_of(order.description.spec).directory)))};
   for (const WorkerData& data : worker_data_of(order.description.spec))
     directories.insert(data.path);
   const auto add_if_present = [&](const std::string& path) {
@@ -149,13 +168,13 @@ Result<ContainerLaunch> ContainerLaunch::prepare(const AttemptOrder& order, cons
   launch.lifeline_directory_ =
       directories.contains(inside["TMPDIR"]) ? inside["TMPDIR"] : command.working_folder;
   if (is_apptainer_like(*runtime)) {
-    launch.configure_apptainer(command.working_folder, inside);
+    launch.configure_apptainer(inner.working_folder, inside);
   } else {
     *runtime == ContainerRuntime::podman ? launch.configure_podman()
                                          : launch.configure_docker(limits);
     launch.add_arguments({"--rm", "--interactive", "--network=host", "--uts=host",
                           "--log-driver=none", "--security-opt=label=disable", "--workdir",
-                          command.working_folder});
+                          inner.working_folder});
     // A name alone takes the value from the environment, which keeps secrets off the command line.
     for (const auto& [name, value] : inside)
       launch.add_arguments({"--env=" + name + (would_disturb_runtime(name) ? "=" + value : "")});
@@ -165,6 +184,7 @@ Result<ContainerLaunch> ContainerLaunch::prepare(const AttemptOrder& order, cons
   for (const std::string& option : gpu_options.value()) launch.add_arguments({option});
   for (const std::string& directory : directories)
     launch.add_arguments({bind_mount_option(directory, directory)});
+  if (mounts_project) launch.add_arguments({project_mount_option(project)});
   if (*runtime == ContainerRuntime::docker || command.argv.front() == program_in_image)
     launch.add_arguments(
         {bind_mount_option(posix::installed_program(), program_in_image) + ",readonly"});

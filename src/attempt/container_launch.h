@@ -21,7 +21,8 @@ class ContainerLaunch {
   /// Requires an image. `command` is what would run without it.
   static Result<ContainerLaunch> prepare(const AttemptOrder& order, const AttemptSite& site,
                                          const ResourceLimits& limits,
-                                         const posix::Command& command);
+                                         const posix::Command& command,
+                                         const ProjectMount& project = {});
 
   /// Makes a directory of the host writable at the same path.
   void share_directory(const std::string& path);

@@ -90,7 +90,7 @@ std::string EnvironmentRecipe::key_prefix(const LockedEnvironment& locked) const
 
 Result<EnvironmentRecipe> read_recipe(const std::string& directory,
                                       const LockedEnvironment& locked) {
-  const std::string path = directory + "/" + locked.file;
+  const std::string path = directory + "/" + relative_path(locked.file);
   if (std::error_code ignored; !std::filesystem::is_regular_file(path, ignored))
     return Error{Code::not_found, std::string("the lock file does not exist. Create it with '") +
                                       (uses_pixi(locked) ? "pixi" : "uv") + " lock'"};

@@ -5,6 +5,7 @@
 #include "gpl/attempt/attachments.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/job_files.h"
 
 namespace gpl::attempt {
 namespace {
@@ -12,7 +13,7 @@ namespace {
 Result<GridValues> read_grid_values(const Grid& grid, TaskId task,
                                     const std::string& staged_files) {
   if (!has_attached_rows(grid)) return task_values(grid, task);
-  const Result<posix::Fd> directory = posix::open_folder(staged_files);
+  const Result<posix::Fd> directory = posix::open_job_directory(staged_files);
   if (!directory.ok()) return directory.error();
   const Result<std::string> row =
       read_line(std::string(grid_path), attached_row_of(grid, task), directory.value().get());

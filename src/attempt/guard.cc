@@ -19,6 +19,7 @@
 #include "attempt/container_launch.h"
 #include "attempt/container_signals.h"
 #include "attempt/limit_watch.h"
+#include "attempt/project_view.h"
 #include "gpl/attempt/output_links.h"
 #include "gpl/attempt/requeue_channel.h"
 #include "gpl/attempt/temp_folder.h"
@@ -153,6 +154,11 @@ class GuardProcess {
     GuardReport report;
     const std::int64_t began_ms = guard_now_ms();
     report.failure = prepare_folders(report.unreadable_paths);
+    if (report.failure.errno_value == 0 && !launch_.project.target.empty()) {
+      if (const int error = project_.emplace().enter(launch_); error != 0)
+        report.failure = {error, unmounted_project};
+      report.has_project_mount = project_->is_mounted();
+    }
     posix::Program program;
     if (report.failure.errno_value == 0) {
       program = posix::find_program(launch_.command);
@@ -172,6 +178,7 @@ class GuardProcess {
       first_ = posix::spawn(program.path, launch_.command, launch_.stdio, report.failure, {});
       oom_score_->restore();
     }
+    if (project_) project_->end_holder();
     close_ends(launch_);
     report.kind = first_ > 0 ? GuardReport::Kind::started : GuardReport::Kind::failed_to_start;
     report.pid = first_;
@@ -403,7 +410,7 @@ class GuardProcess {
     // Only the runtime's own processes are left.
     if (launch_.is_container && !signal_container(0, false)) return terminate(0);
     if (!watches_leftovers_) return terminate(leftover_grace_ms);
-    if (!leftovers_) leftovers_.emplace(launch_.command.working_folder);
+    if (!leftovers_) leftovers_.emplace(launch_.command.working_folder, launch_.work);
     if (!leftovers_->should_wait()) return terminate(leftover_grace_ms);
     enter(Phase::lingering, posix::LeftoverProcesses::poll_interval.count_ms);
   }
@@ -518,6 +525,7 @@ class GuardProcess {
     phase_ = Phase::over;
     deadline_ms_.reset();
     limits_ = {};
+    project_.reset();
     remove_temp_folder();
     for (const int lock : launch_.locks) ::close(lock);
     if (next_ && (ends || boot_now_ms() >= next_->order.until_ms)) return_next();
@@ -539,6 +547,7 @@ class GuardProcess {
   /// The one that failed to start was the last: whoever waits behind it begins elsewhere.
   [[noreturn]] void leave() {
     limits_ = {};
+    project_.reset();
     remove_temp_folder();
     while (!parent_gone_ && receive(posix::Blocking::no) == Received::order)
       if (order_.kind == GuardOrder::Kind::start) next_ = take_launch();
@@ -638,6 +647,7 @@ class GuardProcess {
   bool first_ended_ = false;
   bool removes_container_ = false;
   std::optional<std::int64_t> interrupted_at_ms_;
+  std::optional<ProjectView> project_;
   bool watches_leftovers_ = false;
   std::optional<posix::LeftoverProcesses> leftovers_;  ///< only if the command left processes
   std::string kill_notice_;

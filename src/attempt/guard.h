@@ -29,6 +29,8 @@ constexpr int unreadable_path = 121;
 constexpr int unshared_directory = 120;
 /// Likewise: Launch::output_directory is not writable.
 constexpr int unwritable_output = 119;
+/// Likewise: Launch::project cannot be mounted.
+constexpr int unmounted_project = 118;
 
 /// What the guard is told, one packet each.
 struct GuardOrder {
@@ -56,6 +58,7 @@ struct GuardOrder {
   std::uint64_t open_files = 0;  ///< of a start: the soft limit that the keeper gives to jobs
   LeaseEnd lease = {};           ///< of a start or a renewal
   SignalTarget target = {};      ///< of signal_batch
+  ProjectMount::When mounts_project = {};  ///< of a start
 };
 
 /// What the guard tells, some in one packet; the fields of the other kinds are zero.
@@ -77,6 +80,7 @@ struct GuardReport {
   std::uint32_t unreadable_paths = 0;  ///< see SpawnFailed
   std::int32_t survivors = 0;
   bool ends = false;  ///< with this: it takes no other command
+  bool has_project_mount = false;
   FirstProcessEnded ended;
   LimitExceeded exceeded;
   RequeueRequest requeue = RequeueRequest::none;

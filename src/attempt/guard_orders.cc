@@ -19,8 +19,8 @@ std::string pack_launch(const Launch& launch) {
   const posix::Command& command = launch.command;
   std::string packed = launch.mark;
   const auto add = [&](std::string_view word) { packed.append(word).push_back('\0'); };
-  for (const auto* list :
-       {&command.argv, &command.environment, &launch.outputs, &launch.required_paths}) {
+  for (const auto* list : {&command.argv, &command.environment, &launch.outputs,
+                           &launch.required_paths, &launch.project.kept}) {
     add(std::to_string(list->size()));
     for (const std::string& word : *list) add(word);
   }
@@ -29,6 +29,9 @@ std::string pack_launch(const Launch& launch) {
   add(launch.requeue_path);
   add(launch.shared_directory);
   add(launch.output_directory);
+  for (const std::string* path : {&launch.work, &launch.project.source, &launch.project.target,
+                                  &launch.project.former, &launch.project.checkpoint})
+    add(*path);
   add(std::to_string(command.view));
   if (command.account) add(std::to_string(command.account->uid));
   return packed;
@@ -41,8 +44,8 @@ void unpack_launch(std::string_view packed, Launch& launch) {
     return word;
   };
   posix::Command& command = launch.command;
-  for (auto* list :
-       {&command.argv, &command.environment, &launch.outputs, &launch.required_paths}) {
+  for (auto* list : {&command.argv, &command.environment, &launch.outputs, &launch.required_paths,
+                     &launch.project.kept}) {
     list->resize(number_in<std::size_t>(next()).value_or(0));
     for (std::string& word : *list) word = next();
   }
@@ -51,6 +54,9 @@ void unpack_launch(std::string_view packed, Launch& launch) {
   launch.requeue_path = next();
   launch.shared_directory = next();
   launch.output_directory = next();
+  for (std::string* path : {&launch.work, &launch.project.source, &launch.project.target,
+                            &launch.project.former, &launch.project.checkpoint})
+    *path = next();
   command.view = number_in<pid_t>(next()).value_or(0);
   if (!packed.empty())
     command.account = JobAccount{number_in<std::uint32_t>(next()).value_or(UINT32_MAX)};
@@ -73,6 +79,7 @@ bool send_launch(int link, std::uint32_t number, const Launch& launch, Moment un
   order.is_container = launch.is_container;
   order.checks_folder = launch.checks_folder;
   order.cpus = launch.cpus;
+  order.mounts_project = launch.project.when;
   order.lease = launch.lease;
   std::string packed = pack_launch(launch);
   std::vector<int> descriptors{launch.stdio.in, launch.stdio.out, launch.stdio.err};
@@ -111,6 +118,7 @@ Launch read_launch(const GuardOrder& order, std::string_view body, std::vector<i
   launch.is_container = order.is_container;
   launch.checks_folder = order.checks_folder;
   launch.cpus = order.cpus;
+  launch.project.when = order.mounts_project;
   launch.lease = order.lease;
   launch.stdio = {descriptors[0], descriptors[1], descriptors[2]};
   auto locks = descriptors.begin() + 3;

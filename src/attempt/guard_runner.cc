@@ -268,7 +268,7 @@ void GuardRunner::take(const GuardReport& report, std::vector<RunnerEvent>& even
   switch (report.kind) {
     case GuardReport::Kind::started:
       first_process_ = report.pid;
-      events.push_back(Started{report.pid});
+      events.push_back(Started{report.pid, report.has_project_mount});
       break;
     case GuardReport::Kind::failed_to_start:
       settle(false);

@@ -15,6 +15,7 @@
 #include "gpl/artifact/manifest.h"
 #include "gpl/artifact/path_patterns.h"
 #include "gpl/attempt/lent_work.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/fd.h"
@@ -55,18 +56,20 @@ std::optional<PathParts> parts_below_work(std::string_view attempt_path, std::st
 }
 
 /// Replaces the link in one step, so that a crash cannot lose it.
-Status replace_link(const AttemptFolder& attempt, const artifact::Entry& link) {
+Status replace_link(const AttemptFolder& attempt, const JobLayout& layout,
+                    const artifact::Entry& link) {
   constexpr const char* temporary = "new-link";
   const Result<posix::Fd> work = posix::open_folder(attempt.work_path());
   if (!work.ok()) return work.error();
   const int folder = attempt.descriptor();
   ::unlinkat(folder, temporary, 0);
   if (::symlinkat(link.link_target.c_str(), folder, temporary) == 0 &&
-      posix::rename_job_path(folder, temporary, work.value().get(), link.path))
+      posix::rename_job_path(folder, temporary, work.value().get(),
+                             placed_path(layout.directory, link.path).value_or("")))
     return success();
   const int error = errno;
   ::unlinkat(folder, temporary, 0);
-  if (error == EACCES) return success();
+  if (error == EACCES || error == ENAMETOOLONG) return success();
   return posix::io_error("cannot rewrite the symbolic link " + link.path, error);
 }
 
@@ -93,15 +96,25 @@ std::vector<std::string> outward_links(const std::vector<std::string>& outputs, 
 
 std::optional<std::string> relative_link_target(const std::string& attempt_path,
                                                 const std::string& link_path,
-                                                const std::string& target) {
+                                                const std::string& target,
+                                                const JobLayout& layout) {
   if (!target.starts_with('/')) return std::nullopt;
   std::optional<PathParts> to = parts_below_work(attempt_path, target);
   // A job sees its directory with all links resolved.
   std::error_code ignored;
   if (!to)
     to = parts_below_work(std::filesystem::canonical(attempt_path, ignored).string(), target);
+  std::string in_work;
+  if (const std::string project = to ? "" : AttemptFolder::project_path_in(attempt_path);
+      !project.empty() && (target + "/").starts_with(project + "/")) {
+    in_work = attempt_path + "/work/" +
+              std::string(ancestor_of(layout.directory, layout.project_levels)) +
+              target.substr(project.size());
+    to = parts_below_work(attempt_path, in_work);
+  }
   if (!to) return std::nullopt;
-  PathParts from = path_parts(link_path);
+  const std::string placed = placed_path(layout.directory, link_path).value_or(link_path);
+  PathParts from = path_parts(placed);
   from.pop_back();
   const auto [up, down] = std::ranges::mismatch(from, *to);
   std::vector<std::string> steps(static_cast<std::size_t>(from.end() - up), "..");
@@ -111,12 +124,13 @@ std::optional<std::string> relative_link_target(const std::string& attempt_path,
   return relative;
 }
 
-Status make_links_relative(const AttemptFolder& attempt, std::vector<artifact::Entry>& entries) {
+Status make_links_relative(const AttemptFolder& attempt, const JobLayout& layout,
+                           std::vector<artifact::Entry>& entries) {
   for (artifact::Entry& entry : entries) {
-    auto relative = relative_link_target(attempt.path(), entry.path, entry.link_target);
+    auto relative = relative_link_target(attempt.path(), entry.path, entry.link_target, layout);
     if (!relative) continue;
     entry.link_target = std::move(*relative);
-    if (Status replaced = replace_link(attempt, entry); !replaced.ok()) return replaced;
+    if (Status replaced = replace_link(attempt, layout, entry); !replaced.ok()) return replaced;
   }
   return success();
 }
@@ -124,7 +138,11 @@ Status make_links_relative(const AttemptFolder& attempt, std::vector<artifact::E
 std::vector<std::string> literal_outputs(const JobSpec& spec) {
   if (spec.staging != StagingMode::copy || spec.outputs.empty()) return {};
   const artifact::PathPatterns patterns(spec.outputs);
-  return {patterns.literal_paths().begin(), patterns.literal_paths().end()};
+  std::vector<std::string> paths = patterns.literal_paths();
+  std::erase_if(paths, [&](const std::string& path) {
+    return split_level(path).level > depth_of(layout_of(spec).directory);
+  });
+  return paths;
 }
 
 bool has_outward_output_links(const std::vector<std::string>& outputs, const std::string& work) {

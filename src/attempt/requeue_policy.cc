@@ -1,6 +1,7 @@
 #include "attempt/requeue_policy.h"
 
 #include "gpl/attempt/requeue_channel.h"
+#include "gpl/core/job_paths.h"
 
 namespace gpl::attempt {
 
@@ -41,8 +42,8 @@ RequeueDecision decide_requeue(const AttemptOrder& order, RequeueRequest request
   const std::string notice = "the job has requeued itself";
   if (job.spec.staging == StagingMode::none) return {request, notice};
   if (job.checkpoint)
-    return {request,
-            notice + ". Only the files in " + job.checkpoint->folder + " are carried over"};
+    return {request, notice + ". Only the files in " + relative_path(job.checkpoint->folder) +
+                         " are carried over"};
   const std::string advice =
       "Each run starts in a new copy of the directory, without the files that earlier runs wrote "
       "there. "

@@ -5,6 +5,7 @@
 
 #include <csignal>
 #include <cstdlib>
+#include <filesystem>
 
 #include "gang/conductor.h"
 #include "gang/launchers.h"
@@ -98,7 +99,7 @@ class Node {
     has_left_ = true;
     std::string notice;
     if (!stops_ && has_processes()) {
-      posix::LeftoverProcesses leftovers(command_.working_folder);
+      posix::LeftoverProcesses leftovers(command_.working_folder, project());
       const Moment linger_until = loop_.now() + posix::LeftoverProcesses::linger;
       while (!stops_ && has_processes() && leftovers.should_wait() &&
              (!is_interrupted_ || loop_.now() < linger_until))
@@ -386,10 +387,17 @@ class Node {
     }
   }
 
+  std::string project() const {
+    return std::string(
+        posix::value_in(command_.environment, "_GPL_PROJECT").value_or(command_.working_folder));
+  }
+
   void route(Caller& caller, Run& run) {
     caller.is_task = run.command.starts_with(remote_task_prefix);
-    const std::string& top = command_.working_folder;
-    run.folder = run.folder.starts_with(top + "/") ? run.folder.substr(top.size()) : "";
+    const std::string relative =
+        std::filesystem::path(run.folder).lexically_relative(command_.working_folder);
+    run.folder =
+        (run.folder + "/").starts_with(project() + "/") && relative != "." ? "/" + relative : "";
     for (std::uint32_t node = 0; node < plan_.peers.size() && !caller.node; ++node)
       if (run.host == work_->hosts[node] || run.host == plan_.peers[node] ||
           run.host == std::to_string(node))

@@ -263,7 +263,7 @@ bool is_empty_private_folder(int above, const std::string& path) {
   return has_no_entries(folder.get());
 }
 
-bool EmptyFolder::is_at(int at, const std::string& path) {
+bool EmptyFolder::is_at(int at, const std::string& path, std::string_view only) {
   // The times of files are those of the last tick of the clock, of 10 ms at most.
   constexpr std::int64_t tick_ns = 20'000'000;
   const std::int64_t now_ns = wall_clock().since_epoch_ms * 1'000'000;
@@ -271,7 +271,14 @@ bool EmptyFolder::is_at(int at, const std::string& path) {
   if (::fstatat(at, path.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0) return false;
   const Seen seen{status.st_ino, ctime_ns(status)};
   if (seen == seen_) return true;
-  if (!is_empty_private_folder(at, path)) return false;
+  if (only.empty()) {
+    if (!is_empty_private_folder(at, path)) return false;
+  } else {
+    const Fd folder(::openat(at, path.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+    const std::vector<std::string> names = names_in(folder.get()).value_or({});
+    if ((status.st_mode & 07777U) != 0700 || names.size() != 1 || names.front() != only)
+      return false;
+  }
   const bool counts_fractions = ctime(status).tv_nsec != 0;
   if (counts_fractions && now_ns - seen.second > tick_ns) seen_ = seen;
   return true;

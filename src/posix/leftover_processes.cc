@@ -21,14 +21,17 @@ constexpr std::size_t max_inspected_descriptors = 256;
 
 }  // namespace
 
-LeftoverProcesses::LeftoverProcesses(std::string directory)
+LeftoverProcesses::LeftoverProcesses(std::string directory, const std::string& root)
     : directory_(std::move(directory)),
+      root_(root.empty() ? directory_ : root),
       started_at_(awake_clock()),
       active_at_(started_at_),
       wrote_at_(started_at_) {
-  std::error_code error;
-  if (const auto real = std::filesystem::canonical(directory_, error); !error) directory_ = real;
-  if (!directory_.ends_with('/')) directory_ += '/';
+  for (std::string* path : {&directory_, &root_}) {
+    std::error_code error;
+    if (const auto real = std::filesystem::weakly_canonical(*path, error); !error) *path = real;
+    if (!path->ends_with('/')) *path += '/';
+  }
 }
 
 bool LeftoverProcesses::should_wait() {
@@ -97,8 +100,8 @@ void LeftoverProcesses::inspect_files(pid_t pid, Process& process) const {
   process.is_writer = files.reads_pipe || !files.written.empty();
   for (const OpenFiles::Written& file : files.written) {
     process.written += file.size_bytes;
-    if (!file.path.starts_with(directory_) || process.holds_result) continue;
-    process.output_file = file.path.substr(directory_.size());
+    if (!file.path.starts_with(root_) || process.holds_result) continue;
+    process.output_file = std::filesystem::path(file.path).lexically_relative(directory_);
     // A daemon keeps its log open for as long as it lives.
     process.holds_result = !file.is_stderr;
   }

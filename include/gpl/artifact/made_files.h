@@ -35,7 +35,9 @@ struct MadeFiles {
 /// or changed since `mark`. A change is seen by st_ctime, which nobody can set
 /// back: also one that keeps size and mtime. Sockets, FIFOs and Python's bytecode caches
 /// (__pycache__) are no results, nor is the `.git` of a GitCopy. Folders that cannot be entered are
-/// opened up: the command's own rights are the caller's.
-Result<MadeFiles> made_files(const std::string& root, const StartMark& mark);
+/// opened up: the command's own rights are the caller's. `directory` is JobLayout::directory, and
+/// all paths are in the stored form.
+Result<MadeFiles> made_files(const std::string& root, const StartMark& mark,
+                             const std::string& directory = {});
 
 }  // namespace gpl::artifact

@@ -35,10 +35,11 @@ class UnpackedTrees {
     std::function<bool(const std::string& path)> is_intact = {};
   };
   /// Its path, if it is there as it is.
-  std::optional<std::string> find(const Digest& tree);
+  std::optional<std::string> find(const Digest& tree, const std::string& directory = {});
   /// Whether the plain form links to a file that the store has found damaged. Running jobs may use
   /// the directory, so it stays until it is swept.
-  bool is_damaged(const Digest& tree, const Manifest& manifest) const;
+  bool is_damaged(const Digest& tree, const Manifest& manifest,
+                  const std::string& directory = {}) const;
   /// Its path; it is made unless it is there. Errors as of materialise_tree; Code::busy also while
   /// another thread makes it.
   Result<std::string> unpack(const Digest& tree, const Form& form,
@@ -50,9 +51,11 @@ class UnpackedTrees {
   };
   /// Like `unpack` with the plain form, for a caller that has the manifest. If `usage` is known, a
   /// similar tree that is not in use may be turned into this one, and is then gone.
+  /// Each JobLayout::directory has a plain form of its own, and `manifest` has the placed paths.
   Result<std::string> unpack(const Digest& tree, std::shared_ptr<const Manifest> manifest,
                              const std::optional<Usage>& usage,
-                             const std::function<bool()>& interrupted);
+                             const std::function<bool()>& interrupted,
+                             const std::string& directory = {});
   /// Behind the path of one: a folder that may be written to, and goes with it.
   static constexpr const char* beside = ".cache";
 
@@ -80,9 +83,10 @@ class UnpackedTrees {
   bool make_by_update(const Manifest& manifest, const std::string& path, const Usage& usage,
                       const std::function<bool()>& interrupted);
   /// Renames the tree to `to`, unless it was handed out at `since` or later.
-  bool take(const Digest& tree, Instant since, const std::string& to);
+  bool take(const std::string& path, Instant since, const std::string& to);
   /// Null if it cannot be read.
-  std::shared_ptr<const Manifest> manifest_of(const Digest& tree);
+  std::shared_ptr<const Manifest> manifest_of(const Found& tree);
+  Result<Manifest> load(const Found& tree) const;
   /// The most recently used trees of this form.
   std::vector<Found> recent(const std::string& form) const;
   std::vector<std::string> twins_of(const Manifest& manifest, const Form& form) const;
@@ -94,7 +98,8 @@ class UnpackedTrees {
   std::condition_variable changed_;
   std::set<std::string> busy_;  ///< paths that are being made or removed
   std::map<std::string, Instant> given_out_;
-  std::pair<Digest, std::shared_ptr<const Manifest>> latest_;  ///< the likeliest one to be updated
+  std::pair<std::string, std::shared_ptr<const Manifest>>
+      latest_;  ///< the likeliest one to be updated
 };
 
 }  // namespace gpl::artifact

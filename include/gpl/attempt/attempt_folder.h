@@ -52,6 +52,8 @@ struct CollectedMark {
 ///   work/           the private copy that the command runs in, gone once the results are collected
 ///   overlay/        the kernel's, where `work` is an upper layer and has only what was changed
 ///   bin/python      a link, where the job's Python is called python3 alone
+///   project         a link to the path at which the job saw its project, unless that is in `work`
+///   layout          of a local run: a link to JobLayout::directory, until `work` is removed
 ///   staged          written when `work` is whole: what changed there later, the command has made
 ///   stdout, stderr  what it wrote: a byte's place in the file is its place in the stream
 ///   skipped         what of that was given up (kept_output.h)
@@ -118,6 +120,10 @@ class AttemptFolder {
   void close_order() { order_.reset(); }
   /// Code::not_found, or Code::invalid for one that was not written to its end.
   Result<AttemptOrder> read_order() const;
+  /// Records the result of `make_directory` in a link, which a power loss cannot empty.
+  Status write_layout() const;
+  /// That of the order, or else what `write_layout` has recorded.
+  JobLayout read_layout() const;
   /// What is not known is empty.
   AttemptTrace read_trace() const;
   /// Bytes of `stdout` or `stderr`; 0 for a file that is not there.
@@ -135,13 +141,13 @@ class AttemptFolder {
   Status write_interrupted(const std::vector<std::string>& paths) const;
   /// Moves those files below `interrupted_directory`, where they remain output files, and removes
   /// the directories that this leaves empty. It may be repeated. Returns whether there are any.
-  Result<bool> set_aside_interrupted() const;
+  Result<bool> set_aside_interrupted(const JobLayout& layout = {}) const;
 
   /// Moves what is new or changed in `work` since the mark to `files`; what cannot be moved is an
   /// error, and stays. `work` may have gone: then it was moved before. True when `work` is again as
   /// it was staged. Absolute links into `work` become relative. Paths that are too long to return
   /// are recorded for `left_out`.
-  Result<bool> collect(const artifact::StartMark& mark) const;
+  Result<bool> collect(const artifact::StartMark& mark, const JobLayout& layout = {}) const;
   /// Returns a complete message for each file or directory that `collect` could not save. There are
   /// at most ten; the last one counts any others.
   Result<std::vector<std::string>> left_out() const;
@@ -159,8 +165,15 @@ class AttemptFolder {
   bool give_work(const AttemptFolder& to) const;
   /// Takes over what was staged in another folder; see staged_path_of.
   Status take_staged(const std::string& from) const;
+  /// For a job without files: creates JobLayout::directory in `work`, in place of the one that an
+  /// earlier attempt has left untouched.
+  Status make_directory(const std::string& directory);
   /// Of a `work` that was empty: it is as it was.
-  bool has_untouched_work() const { return empty_work_.is_at(folder_.get(), "work"); }
+  bool has_untouched_work() const;
+  /// Sets the link `project`. "" removes it.
+  Status write_project_path(const std::string& path);
+  /// `attempt` is the path of an attempt's directory. Returns "" if there is no such link.
+  static std::string project_path_in(const std::string& attempt);
   /// The same of the TMPDIR of its attempt.
   bool is_untouched_temp_folder(const std::string& path) const {
     return empty_temp_.is_at(AT_FDCWD, path);
@@ -176,7 +189,9 @@ class AttemptFolder {
   posix::Fd folder_;
   posix::Fd order_;  ///< to add to
   std::uint64_t order_checksum_ = 0;
-  mutable posix::EmptyFolder empty_work_;
+  std::string made_directory_;
+  bool has_project_path_ = false;
+  mutable std::vector<posix::EmptyFolder> empty_work_;  ///< by level
   mutable posix::EmptyFolder empty_temp_;
 };
 

@@ -40,6 +40,9 @@ inline constexpr const char* travelled_mark = "/.travelled";
 
 /// The arguments of access(2).
 using PathTest = std::pair<std::string, int>;
+/// In place of a mode: the path is a directory, and not only the mount point of another job.
+inline constexpr int real_directory_test = -1;
+bool passes(const PathTest& test);
 
 /// What is looked up on this machine once for all tasks of a placing.
 struct Groundwork {
@@ -244,6 +247,7 @@ class AttemptRun {
   Outcome start_failure(const SpawnFailed& failed) const;
   Status prepare();
   Status prepare_command();
+  void note_project_path(bool is_mounted);
   bool lock_cache();
   Status check_cards();
   Status choose_port();
@@ -304,6 +308,7 @@ class AttemptRun {
   std::optional<Outcome> outcome_;
   FirstProcessEnded usage_;
   std::vector<std::string> warnings_;
+  ProjectMount project_;
   std::string kill_notice_;
   std::optional<LimitExceeded> exceeded_;  ///< only if it is enforced
   std::vector<std::string> limit_notices_;

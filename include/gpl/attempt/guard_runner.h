@@ -28,6 +28,22 @@ struct LeaseEnd {
   std::int64_t grace_ms = 0;    ///< SIGTERM comes this much earlier
 };
 
+/// The path at which a command should see its copy of the project.
+struct ProjectMount {
+  enum class When : std::uint8_t {
+    never,
+    if_missing,  ///< if nothing is at `target`, and the system allows it
+    always,
+    in_container,  ///< the runtime mounts it
+  };
+  When when = When::never;
+  std::string source = {};  ///< the top of the project in the job's copy
+  std::string target = {};
+  std::vector<std::string> kept = {};  ///< see posix::DirectoryGraft
+  std::string former = {};             ///< the path in the attempt that saved `checkpoint`
+  std::string checkpoint = {};  ///< is searched for `former`, unless the project is mounted there
+};
+
 /// One attempt to run: the descriptors stay the caller's, who closes its copies after `start`.
 struct Launch {
   posix::Command command;
@@ -54,10 +70,14 @@ struct Launch {
   std::string requeue_path = {};      ///< of its RequeueChannel
   std::string shared_directory = {};  ///< the identity that the working directory must have
   std::string output_directory = {};  ///< must be writable if it exists
+  // For a job with a private copy:
+  std::string work = {};  ///< its root
+  ProjectMount project = {};
 };
 
 struct Started {
   pid_t pid = 0;
+  bool has_project_mount = false;
 };
 struct SpawnFailed {
   posix::SpawnFailure failure;

@@ -15,14 +15,18 @@
 namespace gpl::attempt {
 
 inline constexpr std::string_view interpreter_prefix = ".py-";
+/// Starts the name that `work` has in every attempt of a task with a checkpoint.
+inline constexpr std::string_view stable_name_prefix = ".at-";
 
 /// Returns the path at which the interpreter sees the files of each call.
 inline std::string call_path(const std::string& interpreter) { return interpreter + "/call/work"; }
 
 /// Creates `call_path`, which leads to an empty directory between calls.
-Status make_call_path(const std::string& interpreter);
+Status make_call_path(const std::string& interpreter, const std::string& directory = {});
 
 Status lend_work(const std::string& attempt, const std::string& interpreter);
+/// Lends `work` to a name in STATE/attempts. Returns false if the name is in use, or on NFS.
+bool lend_work_to_name(const std::string& attempt, const std::string& name);
 
 /// Ends the loan, if there is one. The call must have ended.
 Status reclaim_work(const std::string& attempt);

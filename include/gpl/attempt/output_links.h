@@ -13,14 +13,16 @@
 namespace gpl::attempt {
 
 /// Returns the relative form of `target` if it is an absolute path inside the private copy of the
-/// attempt at `attempt_path`. `link_path` is the link's own path, relative to that copy.
+/// attempt at `attempt_path`. `link_path` is the link's own stored path.
 std::optional<std::string> relative_link_target(const std::string& attempt_path,
                                                 const std::string& link_path,
-                                                const std::string& target);
+                                                const std::string& target,
+                                                const JobLayout& layout = {});
 
 /// Rewrites such links among `entries`, both in the list and in the attempt's `work`. A link in a
 /// read-only directory changes only in the list. Fails with Code::io.
-Status make_links_relative(const AttemptFolder& attempt, std::vector<artifact::Entry>& entries);
+Status make_links_relative(const AttemptFolder& attempt, const JobLayout& layout,
+                           std::vector<artifact::Entry>& entries);
 
 /// A staged link that `--out` names may lead to a disk of the submitter's machine. If it leads
 /// nowhere on this one, it is removed from `work`, so that the job can create its output there.

@@ -57,6 +57,7 @@ class BackgroundRemoval {
   bool is_busy() const {
     return !trees_.empty() || !temp_folders_.empty() || family_.has(at_work_);
   }
+  GuardFamily& family() const { return family_; }
 
  private:
   struct Tree {

@@ -63,7 +63,8 @@ bool is_empty_private_folder(int at, const std::string& path);
 /// The same question, asked again and again: one call to the system while nothing changes.
 class EmptyFolder {
  public:
-  bool is_at(int at, const std::string& path);
+  /// With `only`, the directory must have exactly that entry instead of none.
+  bool is_at(int at, const std::string& path, std::string_view only = {});
 
  private:
   using Seen = std::pair<ino_t, std::int64_t>;  ///< and when it was changed last, in ns

@@ -1,9 +1,11 @@
 #pragma once
 
+#include <fcntl.h>
 #include <sys/types.h>
 
 #include <string>
 
+#include "gpl/posix/error.h"
 #include "gpl/posix/fd.h"
 
 /// Access to paths that a job controls. An isolated job could replace any directory in such a path
@@ -15,5 +17,11 @@ Fd open_job_path(int at, const std::string& path, int flags);
 bool chmod_job_path(int at, const std::string& path, mode_t mode);
 bool unlink_job_path(int at, const std::string& path, int flags = 0);
 bool rename_job_path(int from_at, const std::string& from, int to_at, const std::string& to);
+
+inline Result<Fd> open_job_directory(const std::string& path) {
+  Fd directory = open_job_path(AT_FDCWD, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (!directory.valid()) return io_error("cannot open directory " + path);
+  return directory;
+}
 
 }  // namespace gpl::posix

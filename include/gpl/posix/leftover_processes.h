@@ -24,7 +24,8 @@ class LeftoverProcesses {
   static constexpr Duration poll_interval = milliseconds(100);
 
   /// Files below `directory` are the job's output files.
-  explicit LeftoverProcesses(std::string directory);
+  /// With a `root`, which contains `directory`, all files below that count as results.
+  explicit LeftoverProcesses(std::string directory, const std::string& root = {});
 
   /// Inspects the processes. Returns false once it is time to kill them.
   bool should_wait();
@@ -45,6 +46,7 @@ class LeftoverProcesses {
   void inspect_files(pid_t pid, Process& process) const;
 
   std::string directory_;
+  std::string root_;
   std::map<pid_t, Process> processes_;  ///< as last seen
   Instant started_at_;
   Instant active_at_;

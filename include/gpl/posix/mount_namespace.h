@@ -1,5 +1,7 @@
 #pragma once
 
+#include <sys/types.h>
+
 #include <string>
 #include <vector>
 
@@ -14,6 +16,22 @@ bool enter_mount_namespace();
 
 /// Succeeds if other processes can use this one's mounts as their Command::view.
 Status check_view_support();
+
+/// Tests in a child whether this process could give a command mounts of its own. Blocks.
+bool can_create_mounts();
+
+/// Shows a directory at another path. All paths are absolute and normalized.
+struct DirectoryGraft {
+  std::string source;
+  std::string target;
+  /// `target` or one of its parents. The mount hides everything below it. If it does not exist, its
+  /// own parent is replaced by a read-only directory with the same entries.
+  std::string point;
+  std::vector<std::string> kept = {};  ///< directories that stay visible at their paths
+};
+/// Moves this single-threaded process into a copy of the mount namespace of the process `view`, or
+/// of its own for 0, and mounts the directory there. Returns false with errno.
+bool enter_grafted_namespace(pid_t view, const DirectoryGraft& graft);
 
 // The following functions are for a process that has entered its own mount namespace.
 

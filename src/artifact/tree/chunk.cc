@@ -38,7 +38,7 @@ const unsigned char* as_bytes(std::string_view text) {
   return reinterpret_cast<const unsigned char*>(text.data());
 }
 
-constexpr int level = 1;  // a submit waits for it
+constexpr int zstd_level = 1;  // a submit waits for it
 constexpr std::size_t block_bytes = 4096;
 constexpr std::size_t sample_bytes = 16 << 10;
 constexpr std::size_t samples = 4;
@@ -128,7 +128,7 @@ std::string compress(std::string_view bytes) {
   assert(context != nullptr);
   std::string frame(ZSTD_compressBound(bytes.size()), '\0');
   const std::size_t size = ZSTD_compressCCtx(context.get(), frame.data(), frame.size(),
-                                             bytes.data(), bytes.size(), level);
+                                             bytes.data(), bytes.size(), zstd_level);
   assert(!ZSTD_isError(size));  // the bound holds
   frame.resize(size);
   return frame;

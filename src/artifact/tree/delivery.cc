@@ -226,7 +226,7 @@ class Delivery {
 Result<Delivered> deliver_beneath(const std::string& from, const std::vector<Entry>& entries,
                                   const std::string& to, Handover handover, const Sparing& sparing,
                                   posix::Durability durability, NameCheck name_check) {
-  Result<posix::Fd> source = posix::open_folder(from);
+  Result<posix::Fd> source = posix::open_job_directory(from);
   if (!source.ok()) return std::move(source).error();
   Result<posix::Fd> target = posix::open_folder(to);
   if (!target.ok()) return std::move(target).error();

@@ -6,14 +6,18 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdio>
 #include <utility>
 
 #include "gpl/artifact/folder.h"
 #include "gpl/artifact/git_copy.h"
 #include "gpl/artifact/manifest.h"
+#include "gpl/artifact/placed_entries.h"
+#include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/job_files.h"
+#include "gpl/posix/random.h"
 
 namespace gpl::artifact {
 namespace {
@@ -31,17 +35,47 @@ Result<Folder> read_opening_up(int at, const std::string& name) {
 
 class Search {
  public:
-  explicit Search(const StartMark& mark) : mark_(mark) {}
+  Search(const StartMark& mark, const std::string& directory)
+      : mark_(mark), directory_(directory) {}
 
   Status search(const std::string& root) {
-    Status searched = look_into(AT_FDCWD, root, "", 0);
-    if (!searched.ok() || deferred_.empty()) return searched;
-    const Result<posix::Fd> top = posix::open_folder(root);
+    const std::vector<std::string_view> names = split(directory_, '/');
+    Result<Folder> top = read_opening_up(AT_FDCWD, root);
     if (!top.ok()) return top.error();
+    for (std::size_t level = depth_of(directory_);; --level) {
+      const std::string next(level > 0 ? names[names.size() - level] : "");
+      Result<Folder> below =
+          level > 0 ? read_opening_up(top.value().fd.get(), next) : Error{Code::not_found, ""};
+      if (!below.ok() && below.error().code != Code::not_found) return below.error();
+      std::erase_if(top.value().names, [&](const posix::FolderName& child) {
+        return level > 0 && (child.name == former_path_link || (below.ok() && child.name == next));
+      });
+      if (Status searched = search_level(top.value(), level); !searched.ok()) return searched;
+      if (level > 0 &&
+          (!below.ok() || (below.value().status.st_mode & 0777U) != placed_directory_mode))
+        has_more_ = true;
+      if (!below.ok()) return success();
+      top = std::move(below);
+    }
+  }
+
+  Status search_level(const Folder& top, std::size_t level) {
+    const std::string prefix = level > 0 ? stored_path(level, "") + "/" : "";
+    for (const posix::FolderName& child : top.names) {
+      std::string name = child.name;
+      // The job's own file must not pass for a parent directory.
+      if (level == 0 && !directory_.empty() && is_above(name)) {
+        name += "-" + hex(posix::some_number());
+        if (::renameat(top.fd.get(), child.name.c_str(), top.fd.get(), name.c_str()) != 0)
+          return posix::io_error("cannot rename output file " + child.name);
+      }
+      if (Status looked = look_at(top.fd.get(), name, prefix, 0); !looked.ok()) return looked;
+    }
+    Status searched = success();
     while (searched.ok() && !deferred_.empty()) {
       const std::string path = std::move(deferred_.back());
       deferred_.pop_back();
-      searched = look_into(top.value().get(), path, path + "/", 1);
+      searched = look_into(top.fd.get(), path.substr(prefix.size()), path + "/", 1);
     }
     return searched;
   }
@@ -49,8 +83,7 @@ class Search {
   Status look_into(int at, const std::string& name, const std::string& prefix, int depth) {
     const Result<Folder> folder = read_opening_up(at, name);
     // A command that still runs may remove what was just listed.
-    if (!folder.ok())
-      return depth > 0 && folder.error().code == Code::not_found ? success() : folder.error();
+    if (!folder.ok()) return folder.error().code == Code::not_found ? success() : folder.error();
     for (const posix::FolderName& child : folder.value().names) {
       if (Status looked = look_at(folder.value().fd.get(), child.name, prefix, depth); !looked.ok())
         return looked;
@@ -65,7 +98,8 @@ class Search {
       const std::string sign = entry.path.substr(0, at) + GitCopy::sign;
       return mark_.staged != nullptr
                  ? std::ranges::binary_search(*mark_.staged, sign, {}, &Entry::path)
-                 : ::access((root + "/" + sign).c_str(), F_OK) == 0;
+                 : ::access((root + "/" + placed_path(directory_, sign).value_or(sign)).c_str(),
+                            F_OK) == 0;
     };
     if (std::erase_if(found_, is_of_copy) > 0) has_more_ = true;
   }
@@ -73,6 +107,9 @@ class Search {
   MadeFiles take() {
     std::ranges::sort(found_, {}, &Entry::path);
     std::ranges::sort(too_long_, {}, &Entry::path);
+    if (mark_.staged != nullptr && !directory_.empty())
+      as_staged_ += static_cast<std::size_t>(
+          std::ranges::count_if(*mark_.staged, is_scaffolding, &Entry::path));
     const bool all_there = mark_.staged != nullptr && as_staged_ == mark_.staged->size();
     std::sort(folders_.begin(), folders_.end());
     return {std::move(found_), std::move(folders_), all_there && !has_more_ && too_long_.empty(),
@@ -163,6 +200,7 @@ class Search {
   }
 
   const StartMark& mark_;
+  const std::string& directory_;
   std::vector<Entry> found_;
   std::vector<Entry> too_long_;
   std::vector<std::string> folders_;
@@ -173,8 +211,9 @@ class Search {
 
 }  // namespace
 
-Result<MadeFiles> made_files(const std::string& root, const StartMark& mark) {
-  Search search(mark);
+Result<MadeFiles> made_files(const std::string& root, const StartMark& mark,
+                             const std::string& directory) {
+  Search search(mark, directory);
   if (Status looked = search.search(root); !looked.ok()) {
     return std::move(looked).error();
   }

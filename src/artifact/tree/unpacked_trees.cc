@@ -11,7 +11,9 @@
 #include <utility>
 
 #include "artifact/tree/tree_diff.h"
+#include "gpl/artifact/folder.h"
 #include "gpl/artifact/materialise.h"
+#include "gpl/artifact/placed_entries.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 
@@ -20,6 +22,15 @@ namespace {
 
 constexpr const char* unfinished = ".part";
 constexpr std::size_t max_recent_trees = 3;
+
+/// The link `beside` such a tree has the directory itself.
+std::string plain_form_for(const std::string& directory) {
+  return directory.empty() ? "" : "@" + digest_of(directory).hex().substr(0, 32);
+}
+
+std::string family_of_form(const std::string& form) {
+  return form.starts_with('@') && !form.ends_with(unfinished) ? "" : form;
+}
 
 std::vector<std::string> names_or_none(const std::string& path) {
   const Result<posix::Fd> folder = posix::open_folder(path);
@@ -100,14 +111,15 @@ bool UnpackedTrees::use(const std::string& path) {
   return true;
 }
 
-std::optional<std::string> UnpackedTrees::find(const Digest& tree) {
+std::optional<std::string> UnpackedTrees::find(const Digest& tree, const std::string& directory) {
   const std::lock_guard lock(mutex_);
-  const std::string path = path_of(tree, "");
+  const std::string path = path_of(tree, plain_form_for(directory));
   return use(path) ? std::optional(path) : std::nullopt;
 }
 
-bool UnpackedTrees::is_damaged(const Digest& tree, const Manifest& manifest) const {
-  const std::string path = path_of(tree, "");
+bool UnpackedTrees::is_damaged(const Digest& tree, const Manifest& manifest,
+                               const std::string& directory) const {
+  const std::string path = path_of(tree, plain_form_for(directory));
   return ::access(path.c_str(), F_OK) == 0 && !has_intact_large_files(path, manifest);
 }
 
@@ -125,16 +137,21 @@ Result<std::string> UnpackedTrees::unpack(const Digest& tree, const Form& form,
 Result<std::string> UnpackedTrees::unpack(const Digest& tree,
                                           std::shared_ptr<const Manifest> manifest,
                                           const std::optional<Usage>& usage,
-                                          const std::function<bool()>& interrupted) {
+                                          const std::function<bool()>& interrupted,
+                                          const std::string& directory) {
   constexpr std::size_t max_cached_entries = 100'000;
-  const std::string path = path_of(tree, "");
-  Result<std::string> unpacked = find_or_make(path, {}, [&] {
+  const std::string path = path_of(tree, plain_form_for(directory));
+  Result<std::string> unpacked = find_or_make(path, {}, [&]() -> Status {
+    if (Status made = posix::make_folders(folder_, 0700); !made.ok()) return made;
+    if (!directory.empty() && ::symlink(directory.c_str(), (path + beside).c_str()) != 0 &&
+        errno != EEXIST)
+      return posix::io_error("cannot create " + path + beside);
     if (usage && make_by_update(*manifest, path, *usage, interrupted)) return success();
     return make(*manifest, path, {}, interrupted);
   });
   if (unpacked.ok() && manifest->entries.size() <= max_cached_entries) {
     const std::lock_guard lock(mutex_);
-    latest_.first = tree;
+    latest_.first = path;
     latest_.second.swap(manifest);
   }
   return unpacked;
@@ -183,12 +200,12 @@ bool UnpackedTrees::make_by_update(const Manifest& manifest, const std::string& 
   const std::string part = path + unfinished;
   for (const Found& other : recent("")) {
     if (usage.trees.contains(other.tree)) continue;
-    const std::shared_ptr<const Manifest> old = manifest_of(other.tree);
+    const std::shared_ptr<const Manifest> old = manifest_of(other);
     if (!old) continue;
     const TreeDiff diff = diff_trees(*old, manifest);
     if (!is_worth_updating(diff, manifest) ||
-        !has_intact_large_files(path_of(other.tree, ""), *old) ||
-        !take(other.tree, usage.since, part))
+        !has_intact_large_files(path_of(other.tree, other.form), *old) ||
+        !take(path_of(other.tree, other.form), usage.since, part))
       continue;
     return update_tree(diff, store_, part, interrupted).ok() &&
            ::rename(part.c_str(), path.c_str()) == 0;
@@ -196,26 +213,36 @@ bool UnpackedTrees::make_by_update(const Manifest& manifest, const std::string& 
   return false;
 }
 
-bool UnpackedTrees::take(const Digest& tree, Instant since, const std::string& to) {
-  const std::string path = path_of(tree, "");
+bool UnpackedTrees::take(const std::string& path, Instant since, const std::string& to) {
   const std::lock_guard lock(mutex_);
   const auto given = given_out_.find(path);
   if ((given != given_out_.end() && given->second >= since) || busy_.contains(path) ||
       ::rename(path.c_str(), to.c_str()) != 0)
     return false;
   given_out_.erase(path);
+  ::unlink((path + beside).c_str());
   return true;
 }
 
-std::shared_ptr<const Manifest> UnpackedTrees::manifest_of(const Digest& tree) {
-  if (const std::lock_guard lock(mutex_); latest_.first == tree) return latest_.second;
-  Result<Manifest> manifest = store_.tree(tree);
+Result<Manifest> UnpackedTrees::load(const Found& tree) const {
+  Result<Manifest> manifest = store_.tree(tree.tree);
+  if (!manifest.ok() || !tree.form.starts_with('@')) return manifest;
+  const auto directory = read_link(AT_FDCWD, (path_of(tree.tree, tree.form) + beside).c_str());
+  if (!directory) return Error{Code::not_found, "the tree is being removed"};
+  place_entries(manifest.value().entries, *directory);
+  return manifest;
+}
+
+std::shared_ptr<const Manifest> UnpackedTrees::manifest_of(const Found& tree) {
+  if (const std::lock_guard lock(mutex_); latest_.first == path_of(tree.tree, tree.form))
+    return latest_.second;
+  Result<Manifest> manifest = load(tree);
   return manifest.ok() ? std::make_shared<const Manifest>(std::move(manifest).value()) : nullptr;
 }
 
 std::vector<UnpackedTrees::Found> UnpackedTrees::recent(const std::string& form) const {
   std::vector<Found> found = list();
-  std::erase_if(found, [&](const Found& each) { return each.form != form; });
+  std::erase_if(found, [&](const Found& each) { return family_of_form(each.form) != form; });
   found.resize(std::min(found.size(), max_recent_trees));
   return found;
 }
@@ -234,10 +261,10 @@ std::vector<std::string> UnpackedTrees::twins_of(const Manifest& manifest, const
     if (manifest.entries[i].type == EntryType::file)
       wanted[&manifest.entries[i]].entries.push_back(i);
   for (const Found& other : others) {
-    Result<Manifest> has = store_.tree(other.tree);
+    Result<Manifest> has = load(other);
     if (!has.ok()) continue;
     if (form.adjust) form.adjust(has.value());
-    const std::string root = path_of(other.tree, form.name) + "/";
+    const std::string root = path_of(other.tree, other.form) + "/";
     for (const TreeEntry& entry : has.value().entries) {
       const auto alike = entry.type == EntryType::file ? wanted.find(&entry) : wanted.end();
       if (alike == wanted.end() || (alike->second.from != nullptr && alike->second.from != &other))
@@ -275,7 +302,7 @@ void UnpackedTrees::sweep(Instant since,
   std::map<std::string, std::size_t> newer;
   for (const Found& each : list()) {
     const bool is_whole = !each.form.ends_with(unfinished);
-    if (is_whole && !goes(each.tree, newer[each.form]++)) continue;
+    if (is_whole && !goes(each.tree, newer[family_of_form(each.form)]++)) continue;
     const std::string path = path_of(each.tree, each.form.substr(0, each.form.find('.')));
     std::unique_lock lock(mutex_);
     const auto given = given_out_.find(path);

@@ -35,7 +35,7 @@ Result<std::string> private_bytecode_cache(const std::string& shared, const JobA
 
 /// Empty directories are reused, and a process of another owner may still have this one open. It is
 /// replaced unless this account was the last to get it, because that is slow.
-Status claim_work(const AttemptFolder& folder, const JobAccount& account, bool has_no_files,
+Status claim_work(AttemptFolder& folder, const JobAccount& account, bool has_no_files,
                   bool is_overlay) {
   constexpr std::size_t max_remembered = 4096;
   static std::map<ino_t, std::uint32_t> last_accounts;  // the keeper has one thread
@@ -48,7 +48,8 @@ Status claim_work(const AttemptFolder& folder, const JobAccount& account, bool h
   const bool is_own =
       last != last_accounts.end() && last->first != 0 && last->second == account.uid;
   if ((is_overlay || (has_no_files && !is_own)) &&
-      (!folder.remove_work().ok() || ::mkdirat(folder.descriptor(), "work", 0700) != 0))
+      (!folder.make_directory("").ok() || !folder.remove_work().ok() ||
+       ::mkdirat(folder.descriptor(), "work", 0700) != 0))
     return posix::io_error("cannot create directory " + folder.work_path());
   if (last_accounts.size() >= max_remembered) last_accounts.clear();
   last_accounts[inode()] = account.uid;
@@ -59,13 +60,17 @@ Status claim_work(const AttemptFolder& folder, const JobAccount& account, bool h
 
 Result<std::vector<posix::JobMount>> prepare_isolated_files(const AttemptOrder& order,
                                                             AttemptSite& site,
-                                                            const AttemptFolder& folder,
+                                                            AttemptFolder& folder,
                                                             const Isolation& isolation,
                                                             const std::string& lower) {
   if (Status claimed =
           claim_work(folder, isolation.account, order.description.tree.empty(), !lower.empty());
       !claimed.ok())
     return claimed.error();
+  if (order.description.tree.empty())
+    if (Status made = folder.make_directory(layout_of(order.description.spec).directory);
+        !made.ok())
+      return made.error();
   using Kind = posix::JobMount::Kind;
   static_assert(std::string_view(posix::JobMount::overlay_scratch) == AttemptFolder::overlay_name);
   const std::string work = folder.work_path();

@@ -12,7 +12,7 @@ namespace gpl::attempt {
 /// `lower` is the lower layer of its private copy, or empty for a plain copy.
 Result<std::vector<posix::JobMount>> prepare_isolated_files(const AttemptOrder& order,
                                                             AttemptSite& site,
-                                                            const AttemptFolder& folder,
+                                                            AttemptFolder& folder,
                                                             const Isolation& isolation,
                                                             const std::string& lower);
 

@@ -101,6 +101,11 @@ Result<std::unique_ptr<KeptAttempt>> Admission::make_run(AttemptOrder order,
     return std::move(room).error();
   Result<AttemptFolder> folder = deps_.beginning.folders.make(order.fence);
   if (!folder.ok()) return std::move(folder).error();
+  const JobDescription& job = order.description;
+  Status ready =
+      folder.value().make_directory(job.tree.empty() ? layout_of(job.spec).directory : "");
+  if (ready.ok()) ready = folder.value().write_project_path("");
+  if (!ready.ok()) return ready.error();
   // After a pause: a cleaner of /tmp may have come by.
   if (std::string temp = deps_.attempts.empty() ? folder.value().take_temp_folder() : "";
       !temp.empty())

@@ -11,7 +11,7 @@
 namespace gpl::attempt {
 namespace {
 
-constexpr std::size_t most_watched = 20'000;
+constexpr std::size_t most_watched = 32'000;
 
 }  // namespace
 

@@ -11,6 +11,7 @@
 #include "attempt/attempt_launch.h"
 #include "attempt/guard.h"
 #include "attempt/isolation/errands.h"
+#include "attempt/project_view.h"
 #include "gpl/attempt/lent_work.h"
 #include "gpl/core/job_fields.h"
 #include "gpl/core/text.h"
@@ -118,16 +119,11 @@ struct Interpreters::Interpreter {
     socket.reset(ends[0]);
     const posix::Fd its(ends[1]);
     launch.command.argv.emplace_back("--warm");
-    const std::string first_path = std::exchange(launch.command.working_folder, work);
     std::erase_if(launch.command.environment, is_of_task);
-    for (std::string& variable : launch.command.environment) {
+    move_command(launch.command, std::exchange(launch.work, work), work);
+    for (std::string& variable : launch.command.environment)
       if (variable.starts_with("TMPDIR=")) variable = "TMPDIR=" + temp_folder;
-      if (variable.starts_with("GPL_FOLDER=")) variable = "GPL_FOLDER=" + work;
-      if (!variable.starts_with("PYTHONPATH=") && !variable.starts_with("PATH=")) continue;
-      for (std::size_t at = 0; (at = variable.find(first_path + "/", at)) != variable.npos;
-           at += work.size())
-        variable.replace(at, first_path.size(), work);
-    }
+    launch.project = {};
     launch.stdio = {its.get(), launch.stdio.err, launch.stdio.err};
     launch.locks.erase(launch.locks.begin());
     has_devices = !devices.empty();
@@ -181,6 +177,7 @@ class Interpreters::CallRunner : public Runner {
       : all_(all),
         key_(std::move(key)),
         tree_(order.description.tree),
+        directory_(layout_of(order.description.spec).directory),
         devices_(order.allocation.devices),
         streams_(has_caller_socket(order.description.spec)) {}
 
@@ -196,7 +193,8 @@ class Interpreters::CallRunner : public Runner {
           std::make_unique<Interpreter>(all_.site_, all_.folders_.descriptor(), std::move(*folder));
       interpreter_->key = key_;
       interpreter_->devices = devices_;
-      if (Status made = make_call_path(interpreter_->folder.path()); !made.ok()) return made;
+      if (Status made = make_call_path(interpreter_->folder.path(), directory_); !made.ok())
+        return made;
     }
     if (Status marked = posix::write_all(launch.mark_to, launch.mark); !marked.ok()) return marked;
     Status started = launch.space ? interpreter_->show_files(launch) : borrow_work(launch);
@@ -276,7 +274,7 @@ class Interpreters::CallRunner : public Runner {
   }
 
   Status borrow_work(const Launch& launch) {
-    const std::string& work = launch.command.working_folder;
+    const std::string& work = launch.work;
     lender_ = work.substr(0, work.rfind('/'));
     return lend_work(lender_, interpreter_->folder.path());
   }
@@ -287,6 +285,7 @@ class Interpreters::CallRunner : public Runner {
   Interpreters& all_;
   std::string key_;
   ContentId tree_;
+  std::string directory_;
   std::vector<DeviceClaim> devices_;
   bool streams_;
   std::unique_ptr<Interpreter> interpreter_;
@@ -304,7 +303,8 @@ std::unique_ptr<Runner> Interpreters::runner_for(const AttemptOrder& order,
   const JobSpec& spec = order.description.spec;
   // Checkpoints are taken from the attempt's own directory, which a warm interpreter would borrow.
   const bool stays = spec.calls && !order.description.checkpoint && !is_actor(spec) &&
-                     spec.secrets.empty() && spec.staging == StagingMode::copy && can_swap();
+                     !*order.description.requirement.same_path && spec.secrets.empty() &&
+                     spec.staging == StagingMode::copy && can_swap();
   const std::string key = stays ? interpreter_key(order, start, site_) : "";
   // What they hold of memory is nowhere accounted for.
   if (order.allocation.memory_bytes > 0)

@@ -14,6 +14,7 @@
 #include "gpl/attempt/actor_socket.h"
 #include "gpl/attempt/docker_lifeline.h"
 #include "gpl/attempt/job_port.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/descendants.h"
@@ -142,9 +143,13 @@ void KeptAttempt::prepare_output(const posix::Pipe& out, const posix::Pipe& err)
   const JobDescription& job = order().description;
   if (site().write_signals != nullptr && !job.spec.calls && !job.spec.terminal && !is_gang(job))
     write_order_.emplace(*site().write_signals, out, err);
-  if (job.checkpoint && !save_watch_)
-    save_watch_ = std::make_unique<SaveWatch>(site(), mounts().visible_work_path(), *job.checkpoint,
-                                              mounts().space());
+  if (!job.checkpoint || save_watch_) return;
+  // The watch starts in the directory from which the checkpoint's path no longer climbs.
+  const auto [level, rest] = split_level(job.checkpoint->folder);
+  const std::string start(ancestor_of(layout_of(job.spec).directory, level));
+  save_watch_ = std::make_unique<SaveWatch>(
+      site(), mounts().visible_work_path() + (start.empty() ? "" : "/" + start),
+      CheckpointWish{std::string(rest), job.checkpoint->every}, mounts().space());
 }
 
 void KeptAttempt::take_output(posix::Pipe out, posix::Pipe err) {
@@ -312,7 +317,7 @@ bool KeptAttempt::take_rest(Moment now) {
     if (const Status marked = is_given_up_ ? folder().write_stopped() : success(); !marked.ok())
       note(marked.error().message);
     if (const std::string warning =
-            restarted_logs_warning(mounts().visible_work_path(), *order().description.checkpoint);
+            restarted_logs_warning(mounts().visible_work_path(), order().description);
         !warning.empty())
       tell_user(warning);
   }
@@ -339,7 +344,9 @@ void KeptAttempt::record_unfinished_save() {
       (watch->has_seen_kill() || output_reports_sigkill()))
     cause = {Interruption::Kind::killed, site().loop.now(), {}};
   if (!cause || (std::holds_alternative<Lost>(outcome()) && !is_given_up_)) return;
-  const std::vector<std::string> paths = watch->unfinished_files(*cause);
+  std::vector<std::string> paths = watch->unfinished_files(*cause);
+  for (std::string& path : paths)
+    path = stored_path(split_level(order().description.checkpoint->folder).level, path);
   if (paths.empty()) return;
   Status recorded = folder().write_interrupted(paths);
   if (!recorded.ok() && site().wants_last_room) {
@@ -347,7 +354,8 @@ void KeptAttempt::record_unfinished_save() {
     recorded = folder().write_interrupted(paths);
   }
   if (!recorded.ok()) note(recorded.error().message);
-  tell_user("the job was killed while it may have been saving " + printable(paths.front()) +
+  tell_user("the job was killed while it may have been saving " +
+            printable(relative_path(paths.front())) +
             (paths.size() > 1 ? " and " + counted(paths.size() - 1, "other file") : "") +
             ". That save is left out of the checkpoint, and moved to " +
             AttemptFolder::interrupted_directory +

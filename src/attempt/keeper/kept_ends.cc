@@ -7,6 +7,7 @@
 #include "attempt/keeper/surviving_processes.h"
 #include "gpl/attempt/lent_work.h"
 #include "gpl/attempt/loss_reason.h"
+#include "gpl/attempt/mount_point.h"
 #include "gpl/attempt/temp_folder.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/machine_info.h"
@@ -324,6 +325,8 @@ void KeptEnds::settle(const KeeperJournal::Exit& exit) {
     keeper_.removal.remove_temp_folder(folder.read_trace().temp_folder);
     // The peer reports a failure, when it tries again to collect the files.
     (void)reclaim_work(folder.path());
+    remove_mount_points_later(keeper_.removal.family(),
+                              AttemptFolder::project_path_in(folder.path()));
     inherited_.erase(found);
     if (inherited_.empty())
       retire_interpreters(former_interpreters_, keeper_.beginning.folders, keeper_.removal);

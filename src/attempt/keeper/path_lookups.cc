@@ -43,7 +43,7 @@ bool PathLookups::start(const Tests& tests, Lookup& lookup) {
     posix::close_descriptors_but({output});
     posix::set_process_title("gpl-lookup");
     std::string results;
-    for (const auto& [path, mode] : tests) results += ::access(path.c_str(), mode) == 0 ? '1' : '0';
+    for (const PathTest& test : tests) results += passes(test) ? '1' : '0';
     ::_exit(posix::write_all(output, results).ok() ? 0 : 1);
   }
   lookup.child = site_.family.add(pid);

@@ -12,6 +12,7 @@
 
 #include "gpl/artifact/folder.h"
 #include "gpl/attempt/saves.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/job_files.h"
@@ -39,15 +40,18 @@ bool may_be_appended_to(const std::string& path) {
 
 }  // namespace
 
-std::string restarted_logs_warning(const std::string& work, const CheckpointWish& checkpoint) {
+std::string restarted_logs_warning(const std::string& work, const JobDescription& job) {
   const Result<posix::Fd> root = posix::open_folder(work);
   if (!root.ok()) return "";
+  const auto placed = [&](std::string_view path) {
+    return placed_path(layout_of(job.spec).directory, path).value_or("");
+  };
   std::size_t names_left = 10'000;
   for (std::vector<std::string> pending = {std::string(saved_outputs_prefix)}; !pending.empty();) {
     const std::string prefix = std::move(pending.back());
     pending.pop_back();
     const auto directory =
-        artifact::Folder::read(root.value().get(), prefix.substr(0, prefix.size() - 1));
+        artifact::Folder::read(root.value().get(), placed(prefix.substr(0, prefix.size() - 1)));
     if (!directory.ok()) continue;
     for (const posix::FolderName& child : directory.value().names) {
       if (names_left-- == 0) return "";
@@ -55,13 +59,13 @@ std::string restarted_logs_warning(const std::string& work, const CheckpointWish
       if (child.type == DT_DIR || child.type == DT_UNKNOWN) pending.push_back(saved + "/");
       if (!may_be_appended_to(saved)) continue;
       const std::string path = saved.substr(saved.find('/', saved_outputs_prefix.size()) + 1);
-      const std::optional<std::string> before = read_log_start(root.value().get(), saved);
-      const std::optional<std::string> now = read_log_start(root.value().get(), path);
+      const std::optional<std::string> before = read_log_start(root.value().get(), placed(saved));
+      const std::optional<std::string> now = read_log_start(root.value().get(), placed(path));
       if (before && now && !now->starts_with(*before))
-        return "warning: this attempt started " + printable(path) +
+        return "warning: this attempt started " + printable(relative_path(path)) +
                " again, so the file lacks what earlier attempts wrote to it. If the job appends to "
                "the file, keep it in " +
-               printable(checkpoint.folder) + "/";
+               printable(relative_path(job.checkpoint->folder)) + "/";
     }
   }
   return "";

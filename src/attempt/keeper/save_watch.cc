@@ -12,6 +12,7 @@
 #include "gpl/artifact/folder.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/job_files.h"
 
 namespace gpl::attempt {
 namespace {
@@ -51,7 +52,7 @@ SaveWatch::SaveWatch(AttemptSite& site, const std::string& work, CheckpointWish 
   if (space) kills_.search_in(std::move(space), work);
   if (!site.save_events) site.save_events = std::make_shared<SaveEvents>(site.loop);
   events_ = site.save_events;
-  if (Result<posix::Fd> opened = posix::open_folder(work); opened.ok())
+  if (Result<posix::Fd> opened = posix::open_job_directory(work); opened.ok())
     work_ = std::move(opened).value();
   watch_below("", false);
 }

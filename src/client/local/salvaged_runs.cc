@@ -33,8 +33,9 @@ Status link_salvaged_files(const attempt::SalvagedJob& job, const attempt::Attem
     const Result<posix::Fd> source = posix::open_folder(file.directory);
     if (!source.ok() && source.error().code == Code::not_found && file.content) continue;
     if (!source.ok()) return source.error();
-    Status linked =
-        artifact::link_or_copy(source.value().get(), file.entry.path, work.value().get(), path);
+    Status linked = artifact::link_or_copy(
+        source.value().get(), file.entry.source.empty() ? file.entry.path : file.entry.source,
+        work.value().get(), path);
     if (!linked.ok()) return linked;
     // The manifest reports a missing file only if it has a hash. The others may just have moved.
     if (struct stat status{}; !file.content && ::fstatat(work.value().get(), path.c_str(), &status,

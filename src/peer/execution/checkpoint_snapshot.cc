@@ -12,9 +12,11 @@
 #include "gpl/artifact/intake.h"
 #include "gpl/artifact/made_files.h"
 #include "gpl/artifact/path_patterns.h"
+#include "gpl/artifact/placed_entries.h"
 #include "gpl/artifact/tree_snapshot.h"
 #include "gpl/artifact/unnamed_environments.h"
 #include "gpl/attempt/attempt_folder.h"
+#include "gpl/attempt/lent_work.h"
 #include "gpl/attempt/output_links.h"
 #include "gpl/attempt/saves.h"
 #include "gpl/posix/clock.h"
@@ -43,27 +45,33 @@ constexpr Duration presumed_open_time = seconds(10);
 /// Returns the relative paths of files below this directory that are open for writing, including
 /// all such `files`.
 std::set<std::string> open_for_writing(const std::string& path,
-                                       const std::vector<artifact::Entry>& files, bool has_ended) {
+                                       const std::vector<artifact::Entry>& files,
+                                       const CheckpointOrder& order) {
+  const std::string& start = layout_of(order.description->spec).directory;
+  const std::string project = attempt::AttemptFolder::project_path_in(order.attempt_folder);
+  std::error_code gone;
+  const std::string real = std::filesystem::weakly_canonical(path, gone).string() + "/";
   std::set<std::string> open;
-  // The processes of an isolated job belong to another account, and cannot be inspected.
-  if (posix::isolates_jobs()) {
+  // The processes of an isolated job belong to another account, and cannot be inspected. Those of
+  // a job with a mounted project report paths that other jobs share.
+  if (posix::isolates_jobs() ||
+      (!order.has_ended && !project.empty() && !project.starts_with(real))) {
     const Result<posix::Fd> directory = posix::open_folder(path);
     const std::int64_t now_ms = posix::wall_clock().since_epoch_ms;
     for (const artifact::Entry& file : files) {
       if (!directory.ok() || file.type != artifact::EntryType::file) continue;
       const bool is_recent =
           std::abs(now_ms - file.ctime_ns / 1'000'000) < presumed_open_time.count_ms;
-      if (posix::is_open_for_writing(directory.value().get(), file.path)
-              .value_or(!has_ended && is_recent))
+      if (posix::is_open_for_writing(directory.value().get(),
+                                     placed_path(start, file.path).value_or(""))
+              .value_or(!order.has_ended && is_recent))
         open.insert(file.path);
     }
     return open;
   }
-  std::error_code gone;
-  const std::string real = std::filesystem::weakly_canonical(path, gone).string() + "/";
   for (const pid_t pid : posix::inspectable_processes().value_or(std::vector<pid_t>{}))
     for (const auto& file : posix::open_files_of(pid, SIZE_MAX, real).written)
-      open.insert(file.path.substr(real.size()));
+      open.insert(stored_path_at(start, file.path.substr(real.size())));
   return open;
 }
 
@@ -80,7 +88,8 @@ class CheckpointSnapshot {
       : store_(store),
         order_(order),
         wish_(order.description->checkpoint ? *order.description->checkpoint : CheckpointWish()),
-        work_(order.attempt_folder + "/work"),
+        work_(attempt::locate_work(order.attempt_folder)),
+        layout_(layout_of(order.description->spec)),
         staged_(std::move(staged)),
         interrupted_(interrupted) {}
 
@@ -91,8 +100,7 @@ class CheckpointSnapshot {
     if (files.ok() ? files.value().files == 0 : files.error().code == Code::not_found)
       return save_only_outputs();
     if (!files.ok()) return files.error();
-    const std::set<std::string> open =
-        open_for_writing(work_, files.value().entries, order_.has_ended);
+    const std::set<std::string> open = open_for_writing(work_, files.value().entries, order_);
     for (const artifact::Entry& file : files.value().entries)
       if (open.contains(file.path)) note_writing(file);
     if (may_be_between_files(files.value().entries) || is_disturbed_ || awaits_survival())
@@ -139,9 +147,11 @@ class CheckpointSnapshot {
 
   Result<artifact::Selection> list() const {
     artifact::SelectionOptions options;
-    options.always = {wish_.folder};
+    options.always = {placed_path(layout_.directory, wish_.folder).value_or(wish_.folder)};
     options.only_always = true;
-    return artifact::select(work_, options);
+    Result<artifact::Selection> files = artifact::select(work_, options);
+    if (files.ok()) artifact::store_entries(files.value().entries, layout_.directory);
+    return files;
   }
 
   /// A file that was open a moment ago may have been closed by a kill, which takes time to be
@@ -186,24 +196,26 @@ class CheckpointSnapshot {
       is_disturbed_ = true;
   }
 
-  Result<artifact::TreeSnapshot> snapshot(const std::vector<artifact::Entry>& entries,
+  Result<artifact::TreeSnapshot> snapshot(std::vector<artifact::Entry> entries,
                                           const std::string& cache_key,
                                           artifact::Intake& intake) const {
     auto cache = artifact::StatCache::load(order_.attempt_folder + "/checkpoint", cache_key);
+    artifact::place_entries(entries, layout_.directory);
     auto taken = artifact::snapshot_tree(work_, entries, &cache, intake, posix::wall_clock(),
                                          [&] { return interrupted_.load(); });
     if (!taken.ok()) return taken;
     (void)cache.save(posix::wall_clock());
+    artifact::store_entries(taken.value().manifest.entries, layout_.directory);
     // The next attempt runs in another directory.
     for (artifact::TreeEntry& entry : taken.value().manifest.entries)
-      if (auto target =
-              attempt::relative_link_target(order_.attempt_folder, entry.path, entry.link_target))
+      if (auto target = attempt::relative_link_target(order_.attempt_folder, entry.path,
+                                                      entry.link_target, layout_))
         entry.link_target = std::move(*target);
     return taken;
   }
 
   Status take_directory(const std::vector<artifact::Entry>& before, artifact::Intake& intake) {
-    Result<artifact::TreeSnapshot> taken = snapshot(before, work_, intake);
+    Result<artifact::TreeSnapshot> taken = snapshot(before, "directory", intake);
     if (!taken.ok()) return taken.error();
     const Result<artifact::Selection> after = list();
     if (!after.ok() || after.value().entries.size() != before.size()) return disturbed();
@@ -218,7 +230,8 @@ class CheckpointSnapshot {
     if (is_disturbed_) return disturbed();
     for (const artifact::Note& note : taken.value().notes)
       if (note.kind == artifact::Note::Kind::left_out)
-        return Error{Code::io, note.path + " " + note.reason};
+        return Error{Code::io, relative_path(stored_path_at(layout_.directory, note.path)) + " " +
+                                   note.reason};
     for (const artifact::TreeEntry& entry : taken.value().manifest.entries)
       saved_[entry.path] = entry;
     return success();
@@ -257,7 +270,8 @@ class CheckpointSnapshot {
   Status take_outputs(artifact::Intake& intake) {
     const std::vector<std::string>& patterns = order_.description->spec.outputs;
     if (!order_.saves_outputs) return success();
-    Result<artifact::MadeFiles> made = artifact::made_files(work_, {staged_.changed_ns});
+    Result<artifact::MadeFiles> made =
+        artifact::made_files(work_, {staged_.changed_ns}, layout_.directory);
     if (!made.ok()) return made.error();
     const artifact::PathPatterns declared(patterns);
     const artifact::UnnamedEnvironments environments(made.value().files, patterns);
@@ -289,7 +303,7 @@ class CheckpointSnapshot {
     std::vector<artifact::Entry> entries;
     entries.reserve(wanted.size());
     for (auto& [path, entry] : wanted) entries.push_back(std::move(entry));
-    Result<artifact::TreeSnapshot> taken = snapshot(entries, work_ + "/", intake);
+    Result<artifact::TreeSnapshot> taken = snapshot(std::move(entries), "outputs", intake);
     if (!taken.ok()) return taken.error();
     for (artifact::TreeEntry& entry : taken.value().manifest.entries) {
       if (entry.type == artifact::EntryType::directory) continue;
@@ -331,6 +345,14 @@ class CheckpointSnapshot {
     return parent != saved_.end() && parent->second.type == artifact::EntryType::directory;
   }
 
+  void add_former_path() {
+    artifact::TreeEntry link;
+    link.path = former_path_link;
+    link.type = artifact::EntryType::symlink;
+    link.link_target = attempt::AttemptFolder::project_path_in(order_.attempt_folder);
+    if (!link.link_target.empty()) saved_.try_emplace(link.path, link);
+  }
+
   /// The outputs come last, so that they are at least as new as the state that has produced them.
   Result<StoredCheckpoint> commit(artifact::Intake& intake, bool has_only_outputs) {
     const std::size_t without_outputs = saved_.size();
@@ -339,6 +361,8 @@ class CheckpointSnapshot {
     const bool is_only_edits = order_.saves_edits && has_only_outputs;
     // An empty tree records that a session has deleted all of its edits.
     if (saved_.empty() && (!is_only_edits || order_.previous.empty())) return StoredCheckpoint();
+    const bool has_outputs = saved_.size() > without_outputs;
+    if (!has_only_outputs) add_former_path();
     // Nothing resumes from edits, so their holder does not need the job's input.
     Result<artifact::Manifest> tree =
         is_only_edits ? artifact::Manifest() : with_checkpoint(store_, *order_.description, saved_);
@@ -351,13 +375,14 @@ class CheckpointSnapshot {
     if (Status pinned = store_.pin(job_pin(order_.job, name), posix::Durability::none);
         !pinned.ok())
       return pinned.error();
-    return StoredCheckpoint{name, has_only_outputs, saved_.size() > without_outputs};
+    return StoredCheckpoint{name, has_only_outputs, has_outputs};
   }
 
   const artifact::ChunkStore& store_;
   const CheckpointOrder& order_;
   const CheckpointWish wish_;  ///< without a directory, it covers no path
   const std::string work_;
+  const JobLayout& layout_;
   const attempt::StagedMark staged_;
   const std::atomic<bool>& interrupted_;
   EntriesByPath saved_;
@@ -375,14 +400,18 @@ Result<StoredCheckpoint> store_checkpoint(const artifact::ChunkStore& store,
   const auto folder = attempt::AttemptFolder::open(order.attempt_folder);
   const auto staged = folder.ok() ? folder.value().staged() : folder.error();
   const Result<bool> was_cut_short =
-      staged.ok() ? folder.value().set_aside_interrupted() : staged.error();
+      staged.ok() ? folder.value().set_aside_interrupted(layout_of(order.description->spec))
+                  : staged.error();
   if (!was_cut_short.ok())
     return was_cut_short.error().code == Code::not_found
                ? Result<StoredCheckpoint>(StoredCheckpoint())
                : was_cut_short.error();
-  return CheckpointSnapshot(store, order, staged.value().value_or(attempt::StagedMark()),
-                            interrupted)
-      .run(was_cut_short.value());
+  const std::string work = attempt::locate_work(order.attempt_folder);
+  Result<StoredCheckpoint> stored =
+      CheckpointSnapshot(store, order, staged.value().value_or(attempt::StagedMark()), interrupted)
+          .run(was_cut_short.value());
+  if (attempt::locate_work(order.attempt_folder) == work) return stored;
+  return Error{Code::busy, "the job ended while its checkpoint was read"};
 }
 
 }  // namespace gpl::peer

@@ -213,7 +213,7 @@ void EndedAttempts::collect(const LocalAttempt& attempt, const JobRecord& job) {
                                  !std::holds_alternative<Lost>(*attempt.outcome) &&
                                  deps_.replicated.known_state()->find_under_way(fence) != nullptr;
   if (known == nullptr && !may_have_lost_all && mode != StagingMode::none &&
-      deps_.staging.made_nothing(fence)) {
+      deps_.staging.made_nothing(fence, layout_of(description.spec).directory)) {
     deps_.attempts.collected(fence, true);
     return report(fence);
   }
@@ -231,7 +231,7 @@ void EndedAttempts::collect(const LocalAttempt& attempt, const JobRecord& job) {
         clearing_.erase(request.attempt);
         finish(request.attempt, files.error());
       },
-      [this, fence] { cleared(fence); }, description.tree.empty());
+      [this, fence] { cleared(fence); }, description.tree.empty(), layout_of(description.spec));
 }
 
 void EndedAttempts::seal(ManifestRequest request, bool needs_manifest) {

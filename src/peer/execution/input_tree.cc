@@ -40,7 +40,10 @@ std::string follow_links(const std::string& path, const std::vector<wire::Result
       return file.path == current && (!*file.stored || (*file.stored)->content != target);
     };
     if (std::ranges::any_of(files, disagrees)) return current;
-    current = (std::filesystem::path(current).parent_path() / target).lexically_normal().string();
+    current = (std::filesystem::path(relative_path(current)).parent_path() / target)
+                  .lexically_normal()
+                  .string();
+    current = stored_path(current);
     if (current.ends_with('/')) current.pop_back();
     if (!lies_in_a_folder(current)) break;
   }
@@ -62,7 +65,7 @@ Error task_conflict(const JobInput& input, const wire::ResultFile& one,
                                         format_task_id(array_task_of(low))
                                   : "tasks " + format_task_id(low) + " and " + format_task_id(high);
   return input_error(Code::invalid, input,
-                     writers + " both wrote " + in_quotes(one.path) +
+                     writers + " both wrote " + in_quotes(relative_path(one.path)) +
                          ", with different content. Let each " +
                          (is_node_id(high) ? "node" : "task") + " use its own file names");
 }
@@ -129,7 +132,7 @@ std::string hint_for(const std::string& missing_path, const wire::Results& resul
     return "Name a file or a directory, without wildcards";
   if (results.files.empty()) return "The job created or changed no files";
   return "The job has " + counted(results.files.size(), "output file") + ", such as " +
-         in_quotes(results.files.front().path);
+         in_quotes(relative_path(results.files.front().path));
 }
 
 artifact::TreeEntry tree_entry_of(const wire::ResultFile& file, std::string path) {
@@ -195,7 +198,8 @@ Result<SelectedInput> select_grid_input(const JobInput& input, const JobRecord& 
                        "no such output file. " + hint_for(input.path, results));
   SelectedInput selected{input.name, {}, {}};
   for (const auto& [task, part] : parts) {
-    const std::string name = joined({input.name, task_directory(grid, task), input.path}, "/");
+    const std::string name =
+        joined({input.name, task_directory(grid, task), enclosed_path(input.path)}, "/");
     if (Status added = add_input_files(input, part.second, part.first, name, selected); !added.ok())
       return added.error();
   }
@@ -205,8 +209,8 @@ Result<SelectedInput> select_grid_input(const JobInput& input, const JobRecord& 
 }  // namespace
 
 Error input_error(Code code, const JobInput& input, const std::string& reason) {
-  return {code, "cannot use " + in_quotes(input.path) + " from " + name_of_job(input.job) + ": " +
-                    reason};
+  return {code, "cannot use " + in_quotes(relative_path(input.path)) + " from " +
+                    name_of_job(input.job) + ": " + reason};
 }
 
 void await_copies(wire::Results& results, const std::vector<TaskRange>& tasks) {

@@ -10,6 +10,7 @@
 
 #include "gpl/core/command.h"
 #include "gpl/core/text.h"
+#include "gpl/posix/mount_namespace.h"
 #include "gpl/probe/emulators.h"
 #include "gpl/probe/machine.h"
 #include "gpl/probe/python_env.h"
@@ -278,6 +279,8 @@ PeerOffer probe_offer(const config::Configuration& configuration, const Lending&
   offer.host = probe::host_facts(probe::SystemRoot(""));
   offer.host.libc = probe::libc_version();
   offer.host.emulated_architectures = probe::find_emulated_architectures();
+  static const bool can_mount = posix::can_create_mounts();
+  offer.host.can_mount = can_mount;
   offer.environments = std::move(found.environments);
   offer.problems = std::move(found.problems);
   offer.labels = lending.labels;

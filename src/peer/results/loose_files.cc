@@ -103,10 +103,11 @@ Result<wire::FilePiece> read_collected_piece(const std::string& directory,
 }
 
 /// No link on the way is followed.
-Result<wire::FilePiece> read_in_work(const std::string& work, const wire::FetchFile& asked) {
+Result<wire::FilePiece> read_in_work(const std::string& work, const wire::FetchFile& asked,
+                                     const std::string& directory = {}) {
   std::error_code failed;
   const std::filesystem::path root = std::filesystem::canonical(work, failed);
-  const std::filesystem::path path = root / asked.path;
+  const std::filesystem::path path = root / placed_path(directory, asked.path).value_or(asked.path);
   if (failed || !lies_in_a_folder(asked.path) ||
       std::filesystem::canonical(path.parent_path(), failed) != path.parent_path())
     return Error{Code::not_found, "the path is not inside the job's working directory"};
@@ -151,13 +152,14 @@ void list_uncollected_files(const LooseFileSources& sources, JobId id, const Tic
     return told(ResultFiles());
   const std::vector<Fence> running = uncollected_here(sources, id);
   if (running.empty()) return told(ResultFiles());
-  const auto list = [running, attempts = sources.local.attempts_folder(),
+  const auto list = [running, layout = layout_of(job->description->spec),
+                     attempts = sources.local.attempts_folder(),
                      &store = sources.store]() -> Result<ResultFiles> {
     ResultFiles files;
     for (const Fence& fence : running) {
       const std::string directory = attempt::AttemptFolder::path_of(attempts, fence);
       // Files move from the first place to the second while the attempt is being collected.
-      Result<ResultFiles> made = made_so_far(store, directory, fence.task);
+      Result<ResultFiles> made = made_so_far(store, directory, fence.task, layout);
       const Result<attempt::AttemptFolder> opened = attempt::AttemptFolder::open(directory);
       Result<ResultFiles> moved =
           opened.ok() ? result_files(opened.value(), fence.task) : opened.error();
@@ -187,9 +189,10 @@ void read_job_file(const LooseFileSources& sources, const wire::FetchFile& asked
   sources.pool.ask(
       asker,
       [folder, asked,
+       directory = layout_of(state->find_job(asked.job)->description->spec).directory,
        is_sealed = sources.results.newest_with(asked.job, asked.task, asked.path) != nullptr] {
         Result<wire::FilePiece> piece = attempt::read_work(
-            folder, [&](const std::string& work) { return read_in_work(work, asked); });
+            folder, [&](const std::string& work) { return read_in_work(work, asked, directory); });
         // It may have been collected since it was listed.
         return piece.ok() || is_sealed || piece.error().code != Code::not_found
                    ? piece

@@ -9,6 +9,7 @@
 
 #include "gpl/artifact/file_hashes.h"
 #include "gpl/attempt/attempt_folder.h"
+#include "gpl/attempt/lent_work.h"
 #include "gpl/core/copies.h"
 #include "gpl/core/grid.h"
 #include "gpl/core/irreplaceable.h"
@@ -150,7 +151,8 @@ void list_collected(const JobHoldings::Attempt& held, std::vector<FileVersion>& 
   }
 }
 
-Status list_uncollected(const JobHoldings::Attempt& held, std::vector<FileVersion>& versions) {
+Status list_uncollected(const JobHoldings::Attempt& held, const JobLayout& layout,
+                        std::vector<FileVersion>& versions) {
   const auto unless_absent = [](const Error& error) {
     return error.code == Code::not_found ? success() : Status(error);
   };
@@ -165,10 +167,12 @@ Status list_uncollected(const JobHoldings::Attempt& held, std::vector<FileVersio
   add(directory.value().files_path(), moved.value());
   const auto staged = directory.value().staged();
   if (!staged.ok()) return staged.error();
-  const std::string work = directory.value().work_path();
-  const auto made =
-      artifact::made_files(work, {staged.value() ? staged.value()->changed_ns : 0, nullptr});
+  const std::string work = attempt::locate_work(held.directory);
+  auto made = artifact::made_files(work, {staged.value() ? staged.value()->changed_ns : 0, nullptr},
+                                   layout.directory);
   if (!made.ok()) return unless_absent(made.error());
+  for (artifact::Entry& file : made.value().files)
+    file.source = placed_path(layout.directory, file.path).value_or("");
   add(work, made.value().files);
   return success();
 }
@@ -194,7 +198,8 @@ Result<std::map<TaskId, FileVersions>> newest_versions(const JobHoldings& held,
   for (const JobHoldings::Attempt& each : held.attempts) {
     if (each.is_collected)
       list_collected(each, versions);
-    else if (const Status listed = list_uncollected(each, versions); !listed.ok())
+    else if (const Status listed = list_uncollected(each, layout_of(description.spec), versions);
+             !listed.ok())
       return listed.error();
   }
   std::ranges::stable_sort(versions, {}, &FileVersion::made_by);
@@ -230,7 +235,7 @@ FileVersions merge_tasks(const JobRecord& job, const std::map<TaskId, FileVersio
                                     ? task_directory(*grid, task)
                                     : std::to_string(job.id.value) + "." + format_task_id(task)) +
                                "/";
-    for (const auto& [path, version] : files) merged.emplace(prefix + path, version);
+    for (const auto& [path, version] : files) merged.emplace(prefix + enclosed_path(path), version);
   }
   return merged;
 }

@@ -9,6 +9,7 @@
 #include "gpl/artifact/file_hashes.h"
 #include "gpl/artifact/path_patterns.h"
 #include "gpl/attempt/attempt_folder.h"
+#include "gpl/attempt/lent_work.h"
 #include "gpl/posix/file.h"
 #include "gpl/views/metrics_file.h"
 
@@ -36,6 +37,7 @@ struct MetricsBatch {
   wire::AskTasks request;
   wire::Results listing;
   std::map<Fence, std::string> directories = {};
+  JobLayout layout = {};
 
   wire::TaskReport operator()() {
     wire::TaskReport report;
@@ -82,7 +84,10 @@ struct MetricsBatch {
     posix::Fd opened;
     // Collection moves a file from the first place to the second.
     if (directory.ok() && !*file.stored)
-      opened = artifact::open_own_file(directory.value().get(), "work/" + file.path);
+      opened = attempt::read_work(directories.at(file.attempt), [&](const std::string& work) {
+        return artifact::open_own_file(
+            AT_FDCWD, work + "/" + placed_path(layout.directory, file.path).value_or(""));
+      });
     if (directory.ok() && !opened.valid())
       opened = artifact::open_own_file(directory.value().get(), "files/" + file.path);
     return views::read_metrics_file(opened.get(), source, hash, request.points);
@@ -99,6 +104,8 @@ void start_metrics_batch(const LooseFileSources& sources, MetricsBatch batch, co
                                    : attempt::AttemptFolder::path_of(
                                          sources.local.attempts_folder(), file.attempt);
   }
+  if (const JobRecord* job = sources.replicated.known_job(batch.request.job))
+    batch.layout = layout_of(job->description->spec);
   sources.pool.ask(guard, std::move(batch), done, Pool::Length::lengthy);
 }
 

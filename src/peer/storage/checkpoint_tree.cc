@@ -7,6 +7,7 @@
 
 #include "gpl/attempt/attempt_folder.h"
 #include "gpl/attempt/saves.h"
+#include "gpl/core/job_paths.h"
 
 namespace gpl::peer {
 namespace {
@@ -67,12 +68,15 @@ EntriesByPath saved_part_of(const artifact::Manifest& checkpoint, const Checkpoi
   CheckpointWish target = wish;
   if (const artifact::TreeEntry* link = checkpoint.find(wish.folder);
       link != nullptr && link->type == artifact::EntryType::symlink)
-    target.folder =
-        (std::filesystem::path(wish.folder).parent_path() / link->link_target).lexically_normal();
+    target.folder = stored_path(
+        (std::filesystem::path(relative_path(wish.folder)).parent_path() / link->link_target)
+            .lexically_normal()
+            .native());
   if (target.folder.ends_with('/')) target.folder.pop_back();
   EntriesByPath part;
   for (const artifact::TreeEntry& entry : checkpoint.entries)
-    if (wish.covers(entry.path) || target.covers(entry.path) || saved_output_at(entry.path))
+    if (wish.covers(entry.path) || target.covers(entry.path) || saved_output_at(entry.path) ||
+        entry.path == former_path_link)
       place_entry(part, entry);
   return part;
 }

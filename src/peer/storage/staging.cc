@@ -12,10 +12,14 @@
 #include <utility>
 
 #include "gpl/artifact/chunk.h"
+#include "gpl/artifact/folder.h"
 #include "gpl/artifact/made_files.h"
 #include "gpl/artifact/materialise.h"
+#include "gpl/artifact/placed_entries.h"
+#include "gpl/artifact/project_files.h"
 #include "gpl/attempt/attempt_folder.h"
 #include "gpl/attempt/lent_work.h"
+#include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
@@ -45,6 +49,7 @@ struct Subject {
   TaskId task;
   Fence fence;
   std::string path;  ///< of the attempt's folder
+  JobLayout layout;
 };
 
 Result<artifact::Digest> digest_of_tree(const ContentId& tree) {
@@ -73,20 +78,34 @@ const artifact::TreeEntry* find_entry(const std::optional<artifact::Manifest>& t
 constexpr std::uint64_t most_shared_bytes = std::uint64_t{256} << 20U;
 constexpr std::size_t most_shared_entries = 20'000;
 
+/// Returns the number of entries and their bytes. The files that a job gets from the rest of its
+/// project do not count, so that they never decide whether it has an overlay.
+template <class Entry>
+std::pair<std::uint64_t, std::uint64_t> weight_of(const std::vector<Entry>& entries) {
+  std::uint64_t counts[2] = {};
+  std::uint64_t bytes[2] = {};
+  for (const Entry& entry : entries) {
+    const bool is_other = is_above(entry.path) || entry.path == former_path_link;
+    if (!is_other || entry.type != artifact::EntryType::directory) ++counts[is_other ? 1 : 0];
+    bytes[is_other ? 1 : 0] += entry.size_bytes;
+  }
+  // The factor leaves room for git's files.
+  return {counts[0] + (counts[1] > 2 * artifact::max_project_files ? counts[1] : 0),
+          bytes[0] + (bytes[1] > 2 * artifact::max_project_bytes ? bytes[1] : 0)};
+}
+
 /// Whether copies are kept for later attempts.
 template <class Entry>
 bool can_be_shared(const std::vector<Entry>& entries) {
-  std::uint64_t bytes = 0;
-  for (const Entry& entry : entries) bytes += entry.size_bytes;
-  return entries.size() <= most_shared_entries && bytes <= most_shared_bytes;
+  const auto [count, bytes] = weight_of(entries);
+  return count <= most_shared_entries && bytes <= most_shared_bytes;
 }
 
 bool is_worth_unpacking(const artifact::Manifest& manifest) {
   constexpr std::size_t few_entries = 200;
   constexpr std::uint64_t few_bytes = std::uint64_t{8} << 20U;
-  std::uint64_t bytes = 0;
-  for (const artifact::TreeEntry& entry : manifest.entries) bytes += entry.size_bytes;
-  return manifest.entries.size() > few_entries || bytes > few_bytes;
+  const auto [count, bytes] = weight_of(manifest.entries);
+  return count > few_entries || bytes > few_bytes;
 }
 
 std::vector<artifact::Entry> entries_of(const artifact::Manifest& manifest) {
@@ -127,22 +146,28 @@ Status stage_copy(const std::string& path, const ContentId& tree,
 Result<Staging::Files> stage(const artifact::ChunkStore& store, artifact::UnpackedTrees& unpacked,
                              const std::string& path, const ContentId& tree,
                              Staging::Overlay overlay, const Staging::Usage& usage,
+                             const std::string& directory,
                              const std::function<bool()>& interrupted) {
   const Result<artifact::Digest> id = digest_of_tree(tree);
   if (!id.ok()) return id.error();
   if (overlay == Staging::Overlay::gladly && !store.has_missed_content())
-    if (auto lower = unpacked.find(id.value())) return Staging::Files{false, std::move(*lower)};
+    if (auto lower = unpacked.find(id.value(), directory))
+      return Staging::Files{false, std::move(*lower)};
   Result<artifact::Manifest> loaded = store.tree(id.value());
   if (!loaded.ok()) return loaded.error();
+  const bool is_small = can_be_shared(loaded.value().entries);
+  const bool is_large = is_worth_unpacking(loaded.value());
+  artifact::place_entries(loaded.value().entries, directory);
   const auto manifest = std::make_shared<const artifact::Manifest>(std::move(loaded).value());
-  const bool is_small = can_be_shared(manifest->entries);
   const bool overlays = overlay == Staging::Overlay::gladly ||
                         (overlay == Staging::Overlay::unless_shared && !is_small);
-  const bool is_damaged = store.has_missed_content() && unpacked.is_damaged(id.value(), *manifest);
-  const bool unpacks = !is_damaged && is_worth_unpacking(*manifest) &&
+  const bool is_damaged =
+      store.has_missed_content() && unpacked.is_damaged(id.value(), *manifest, directory);
+  const bool unpacks = !is_damaged && is_large &&
                        (overlays || posix::can_clone_ranges(path.substr(0, path.rfind('/'))));
   const Result<std::string> lower =
-      unpacks ? unpacked.unpack(id.value(), manifest, usage, interrupted) : std::string();
+      unpacks ? unpacked.unpack(id.value(), manifest, usage, interrupted, directory)
+              : std::string();
   if (!lower.ok()) return lower.error();
   if (unpacks && overlays) return Staging::Files{false, lower.value(), true};
   const Status staged = stage_copy(path, tree, [&](const std::string& work) -> Status {
@@ -168,22 +193,25 @@ bool has_content(const std::string& path, const artifact::TreeEntry& entry) {
 
 /// An upper layer also has what was only opened for writing, such as a database that was read. What
 /// cannot be told stays, as a result.
-void drop_unchanged(const AttemptFolder& attempt, const std::optional<artifact::Manifest>& tree) {
+void drop_unchanged(const AttemptFolder& attempt, const std::optional<artifact::Manifest>& tree,
+                    const std::string& directory) {
   if (::faccessat(attempt.descriptor(), AttemptFolder::overlay_name, F_OK, 0) != 0) return;
-  const Result<artifact::MadeFiles> upper = artifact::made_files(attempt.work_path(), {});
+  const Result<artifact::MadeFiles> upper =
+      artifact::made_files(attempt.work_path(), {}, directory);
   if (!upper.ok()) return;
   for (const artifact::Entry& file : upper.value().files) {
     const artifact::TreeEntry* was = find_entry(tree, file.path);
     const auto facts = [](const auto& entry) {
       return std::tie(entry.type, entry.mode, entry.size_bytes, entry.mtime_ns);
     };
-    const std::string path = attempt.work_path() + "/" + file.path;
+    const std::string path =
+        attempt.work_path() + "/" + placed_path(directory, file.path).value_or("");
     if (was != nullptr && facts(*was) == facts(file) && has_content(path, *was))
       posix::unlink_job_path(AT_FDCWD, path);
   }
 }
 
-/// `copy`: the tree, where its copy can be another attempt's now.
+/// Sets `copy` to the tree's ID and JobLayout::directory if another attempt can use the copy now.
 Result<std::vector<wire::ResultFile>> gather(const artifact::ChunkStore& store,
                                              const Subject& subject, StagingMode mode,
                                              bool without_tree, ContentId& copy) {
@@ -201,15 +229,22 @@ Result<std::vector<wire::ResultFile>> gather(const artifact::ChunkStore& store,
     // Without it the command had not begun, and has made nothing.
     if (mark.value()) {
       const std::optional<artifact::Manifest> tree = manifest_of(store, mark.value()->tree);
-      drop_unchanged(attempt, tree);
+      // The cluster may no longer know the job.
+      const JobLayout layout =
+          subject.layout.directory.empty() && without_tree ? attempt.read_layout() : subject.layout;
+      const std::string& directory = layout.directory;
+      drop_unchanged(attempt, tree, directory);
       const auto staged = tree ? std::optional(entries_of(*tree)) : std::nullopt;
       const artifact::StartMark start{
           mark.value()->changed_ns, staged ? &*staged : nullptr, [&](const artifact::Entry& file) {
-            return !has_content(attempt.work_path() + "/" + file.path, *tree->find(file.path));
+            return !has_content(
+                attempt.work_path() + "/" + placed_path(directory, file.path).value_or(""),
+                *tree->find(file.path));
           }};
-      const Result<bool> is_as_staged = attempt.collect(start);
+      const Result<bool> is_as_staged = attempt.collect(start, layout);
       if (!is_as_staged.ok()) return is_as_staged.error();
-      if (is_as_staged.value() && can_be_shared(*staged)) copy = *mark.value()->tree;
+      if (is_as_staged.value() && can_be_shared(*staged) && !mark.value()->tree->empty())
+        copy = *mark.value()->tree + directory;
     }
     Status written = attempt.write_collected({subject.job, subject.task, posix::wall_clock()});
     if (!written.ok()) return written.error();
@@ -234,7 +269,8 @@ Result<std::vector<wire::ResultFile>> result_files(const AttemptFolder& attempt,
 }
 
 Result<std::vector<wire::ResultFile>> made_so_far(const artifact::ChunkStore& store,
-                                                  const std::string& path, TaskId task) {
+                                                  const std::string& path, TaskId task,
+                                                  const JobLayout& layout) {
   const Result<AttemptFolder> folder = AttemptFolder::open(path);
   const auto mark = folder.ok() ? folder.value().staged() : folder.error();
   if (!mark.ok()) return mark.error();
@@ -242,7 +278,7 @@ Result<std::vector<wire::ResultFile>> made_so_far(const artifact::ChunkStore& st
   const std::vector<artifact::Entry> staged =
       entries_of(manifest_of(store, began.tree).value_or(artifact::Manifest()));
   const auto made = attempt::read_work(path, [&](const std::string& work) {
-    return artifact::made_files(work, {began.changed_ns, &staged});
+    return artifact::made_files(work, {began.changed_ns, &staged}, layout.directory);
   });
   if (!made.ok()) return made.error();
   std::vector<wire::ResultFile> files;
@@ -292,17 +328,17 @@ void Staging::settle(const Fence& fence) {
 }
 
 void Staging::prepare(const Fence& fence, ContentId tree, Prepared done, Overlay overlay,
-                      std::string whole, Usage usage) {
+                      std::string whole, Usage usage, std::string directory) {
   Attempt& asked = attempt(fence);
   asked.interrupted = std::make_shared<std::atomic<bool>>(false);
   asked.strand.ask(
       [path = AttemptFolder::staged_path_of(attempts_folder_, fence), tree = std::move(tree),
        interrupted = asked.interrupted, overlay, whole = std::move(whole), usage = std::move(usage),
-       &store = store_, &unpacked = unpacked_] {
+       directory = std::move(directory), &store = store_, &unpacked = unpacked_] {
         const bool is_in_tree =
             !whole.empty() && find_entry(manifest_of(store, tree), whole) != nullptr;
         return stage(store, unpacked, path, tree, is_in_tree ? Overlay::never : overlay, usage,
-                     [&] { return interrupted->load(); });
+                     directory, [&] { return interrupted->load(); });
       },
       [this, fence, interrupted = asked.interrupted,
        done = std::move(done)](const Result<Files>& staged) {
@@ -312,13 +348,15 @@ void Staging::prepare(const Fence& fence, ContentId tree, Prepared done, Overlay
       Pool::Length::lengthy);
 }
 
-bool Staging::made_nothing(const Fence& fence) const {
+bool Staging::made_nothing(const Fence& fence, const std::string& directory) const {
   const std::string folder = AttemptFolder::path_of(attempts_folder_, fence);
   if (::access((folder + "/files").c_str(), F_OK) == 0 || errno != ENOENT) return false;
-  const Result<posix::Fd> work = posix::open_folder(folder + "/work");
-  if (!work.ok()) return work.error().code == Code::not_found;
-  const Result<std::vector<std::string>> names = posix::names_in(work.value().get());
-  return names.ok() && names.value().empty();
+  Result<artifact::Folder> level = artifact::Folder::read(AT_FDCWD, folder + "/work");
+  if (!level.ok()) return ::access((folder + "/work").c_str(), F_OK) != 0 && errno == ENOENT;
+  for (const std::string_view name : split(directory, '/'))
+    if (level.ok() && level.value().names.size() == 1)
+      level = artifact::Folder::read(level.value().fd.get(), std::string(name));
+  return level.ok() && level.value().names.empty();
 }
 
 void Staging::cancel(const Fence& fence) {
@@ -332,8 +370,9 @@ void Staging::cancel(const Fence& fence) {
 }
 
 void Staging::collect(JobId job, TaskId task, Fence fence, StagingMode mode, Found found,
-                      Cleared cleared, bool without_tree) {
-  const Subject subject{job, task, fence, AttemptFolder::path_of(attempts_folder_, fence)};
+                      Cleared cleared, bool without_tree, JobLayout layout) {
+  const Subject subject{job, task, fence, AttemptFolder::path_of(attempts_folder_, fence),
+                        std::move(layout)};
   struct Gathered {
     Result<std::vector<wire::ResultFile>> files;
     ContentId copy;

@@ -28,7 +28,8 @@ Result<std::vector<wire::ResultFile>> result_files(const attempt::AttemptFolder&
 
 /// What the command in the attempt's folder at `path` has made by now. Blocks.
 Result<std::vector<wire::ResultFile>> made_so_far(const artifact::ChunkStore& store,
-                                                  const std::string& path, TaskId task);
+                                                  const std::string& path, TaskId task,
+                                                  const JobLayout& layout);
 
 /// Fills the work folders of attempts, and gathers what their commands made. What is asked about
 /// one attempt is done in the order asked. Everything may be asked again, also after a crash at any
@@ -65,13 +66,13 @@ class Staging {
   /// `whole`: a folder that has to lie in `work` with all that is in it; "": none.
   /// `usage`: if set, an unpacked tree that is not in use may be updated to this one.
   void prepare(const Fence& fence, ContentId tree, Prepared done, Overlay overlay = Overlay::never,
-               std::string whole = {}, Usage usage = {});
+               std::string whole = {}, Usage usage = {}, std::string directory = {});
   /// The attempt ends before it begins: what is being staged, or was, is removed, and not told.
   void cancel(const Fence& fence);
 
   /// Whether nothing is in the attempt's `work`, and nothing was found in it before: there is
   /// nothing to collect. A few system calls: not for the pool.
-  bool made_nothing(const Fence& fence) const;
+  bool made_nothing(const Fence& fence, const std::string& directory = {}) const;
 
   /// After the attempt's end, however it ended: moves what is new or changed in `work` to `files`.
   /// `found` is told once that is so. Then `cleared` (may be empty), once `work` is gone or cannot
@@ -80,7 +81,7 @@ class Staging {
   /// StagingMode::none nothing is found. `without_tree`: nothing was to be staged, and perhaps
   /// nobody has asked to prepare it.
   void collect(JobId job, TaskId task, Fence fence, StagingMode mode, Found found,
-               Cleared cleared = {}, bool without_tree = false);
+               Cleared cleared = {}, bool without_tree = false, JobLayout layout = {});
 
  private:
   struct Attempt {

@@ -1,4 +1,6 @@
 #include "gpl/posix/descendants.h"
+
+#include <cerrno>
 #include "gpl/posix/file_events.h"
 #include "gpl/posix/file_holders.h"
 #include "gpl/posix/job_cgroup.h"
@@ -14,6 +16,11 @@
 namespace gpl::posix {
 
 bool enter_mount_namespace() { return false; }
+bool can_create_mounts() { return false; }
+bool enter_grafted_namespace(pid_t, const DirectoryGraft&) {
+  errno = ENOSYS;
+  return false;
+}
 Status check_view_support() { return Error{Code::unsupported, "mount namespaces need Linux"}; }
 bool keeps_root_on_entry() { return false; }
 bool bind_mount(const std::string&, const std::string&) { return false; }

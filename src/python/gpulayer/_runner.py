@@ -110,6 +110,9 @@ class PythonCalls:
 
     def __init__(self, header, function):
         self.header, self.data, self.paths, self.here = header, function, header["paths"], os.getcwd()
+        # A directory of modules from the project is a link to its place in the copy.
+        self.paths = [os.path.relpath(os.path.realpath(path)) if path in header.get("modules", ()) else path
+                      for path in self.paths]
         _jobs.outer_options = header["options"]
         load = functools.partial(_program.load_script, header["main"], header["module"], header["argv"])
         _pickling.on_first_use_of_main(header["main"] and load)
@@ -152,7 +155,7 @@ class PythonCalls:
 
 def _with_callers_paths(text, here, header):
     paths = {f"{here}/": header["folder"]}
-    paths.update({f"{here}/{place}/": path for place, path in header.get("modules", {}).items()})
+    paths.update({os.path.realpath(f"{here}/{place}") + "/": path for place, path in header.get("modules", {}).items()})
     paths.update({os.path.join(sys.prefix, place, ""): path for place, path in header.get("origins", {}).items()})
     longest_first = "|".join(map(re.escape, sorted(paths, key=len, reverse=True)))
     return re.sub(longest_first, lambda found: paths[found[0]] + "/", text)
@@ -278,7 +281,8 @@ def _leave(code):
 def serve(changed=None):
     """`changed` is the file for which this interpreter has replaced another."""
     keeper, here, variables = _system.KeeperSocket(fileno=os.dup(0)), os.getcwd(), dict(os.environ)
-    null, state, is_warm = os.open(os.devnull, os.O_RDWR), _warm.WarmState(here), False
+    root = "".join(here.partition("/call/work")[:2])  # of the job's copy, which has the whole project
+    null, state, is_warm = os.open(os.devnull, os.O_RDWR), _warm.WarmState(root), False
     os.dup2(null, 0)
     os.register_at_fork(after_in_child=keeper.close)
     keeper.setblocking(True)
@@ -301,7 +305,7 @@ def serve(changed=None):
         with open(out, "wb") as answers:
             code = run_task(answers, lambda function: state.variables_of(function, task), task, *listener,
                             held=[keeper.fileno(), lock])
-        if _has_left_something(here, keeper):
+        if _has_left_something(root, keeper):
             if is_warm and not _link.has_links():
                 os.write(err, b"gpl: the Python interpreter is not kept for later calls, because this one left a process, "
                               b"a timer or an open output file behind\n")

@@ -35,6 +35,7 @@ class RerunAnswer : public AnsweringWith<RerunContext> {
             Error{Code::unsupported,
                   "rerunning an array with --nodes needs gpl 0.4.0. Upgrade this client"});
       if (*rerun_.description) job = **rerun_.description;
+      if (!*job.spec.layout) job.spec.layout = found.begin()->second.spec.layout;
       if (const Status permitted = check_kind(kind_of(job).with({JobTrait::rerun}));
           !permitted.ok())
         return refuse(Error{Code::unsupported, permitted.error().message});

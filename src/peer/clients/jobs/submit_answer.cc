@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "gpl/core/job_reach.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
 #include "gpl/core/upgrade.h"
@@ -119,6 +120,7 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
       return refuse(Error{Code::invalid, "a submission cannot contain encrypted values"});
     if (Status fine = check_secrets(asked_); !fine.ok()) return refuse(fine.error());
     if (Status valid = validate(asked_.job.requirement); !valid.ok()) return refuse(valid.error());
+    if (Status placed = check_layout(asked_.job); !placed.ok()) return refuse(placed.error());
     if (may_use_inputs(*state) && check_checkpoint_origin(*state)) check_trees();
   }
 

@@ -15,6 +15,7 @@
 #include "peer/base/job_news.h"
 #include "peer/base/task_ranges.h"
 #include "peer/clients/answers.h"
+#include "peer/clients/older_clients.h"
 #include "peer/clients/output/output_gaps.h"
 #include "peer/clients/output/output_reads.h"
 #include "peer/execution/output/follower.h"
@@ -125,7 +126,7 @@ void FollowAnswer::route() {
     // Such a client gets no description, so it would succeed without downloading the --out files.
     if (constexpr FeatureLevel level = decltype(Array::gang)::added_in;
         session().level() < level && is_gang(*job->description) &&
-        required_level(*job->description) >= level)
+        !is_usable_at(*job->description, session().level()))
       return refuse(
           Error{Code::unsupported, "the output of this job needs gpl 0.4.0. Upgrade this client"});
     confirms_ = has_output_rows(*job);

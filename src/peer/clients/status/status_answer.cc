@@ -25,6 +25,7 @@
 #include "gpl/probe/machine.h"
 #include "gpl/wire/status_fields.h"
 #include "peer/clients/answers.h"
+#include "peer/clients/older_clients.h"
 #include "peer/clients/status/link_health.h"
 #include "peer/clients/status/listing.h"
 #include "peer/execution/output/job_end.h"
@@ -290,7 +291,7 @@ class ListAnswer : public NotesAnswer {
       list.jobs.push_back(summarise(state, job->id, listing, posix::wall_clock()));
       if (listing.whole == nullptr && is_told_in_detail(*job)) list.jobs.back().why = options_lost;
       // Given a description without its newer options, the client would rerun a different job.
-      if (listing.whole != nullptr && required_level(*listing.whole) > session().level())
+      if (listing.whole != nullptr && !is_usable_at(*listing.whole, session().level()))
         list.jobs.back().description.reset();
       tell_foreseen(context(), state, *job, list.jobs.back());
       wire::JobSummary& summary = list.jobs.back();

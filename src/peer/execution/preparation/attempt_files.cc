@@ -21,6 +21,7 @@ void AttemptFiles::bring(const Fence& attempt, Bringing& bringing) {
   if (job == nullptr) return retries_.add(attempt);
   bringing.tree = job->tree_of(attempt.task);
   if (const auto& wish = job->description->checkpoint) bringing.checkpoint = wish->folder;
+  bringing.directory = layout_of(job->description->spec).directory;
   std::vector<ContentId> trees = trees_of(*job->description);
   std::erase(trees, tree_of(*job->description, DataSet::Kind::python));
   if (bringing.tree != job->description->tree) trees.push_back(bringing.tree);
@@ -72,7 +73,8 @@ void AttemptFiles::stage(const Fence& attempt, const Bringing& bringing, bool is
                         !bringing.can_overlay ? Overlay::never
                         : is_short            ? Overlay::unless_shared
                                               : Overlay::gladly,
-                        bringing.checkpoint, is_short ? std::nullopt : deps_.data.usage());
+                        bringing.checkpoint, is_short ? std::nullopt : deps_.data.usage(),
+                        bringing.directory);
 }
 
 void AttemptFiles::fail_to_bring(const Fence& attempt, Bringing& bringing, const Error& why) {

@@ -59,6 +59,7 @@ class AttemptFiles {
     bool can_overlay = false;
     bool failed_once = false;
     std::string checkpoint = {};  ///< its folder
+    std::string directory = {};   ///< of its JobLayout
   };
 
   void bring(const Fence& attempt, Bringing& bringing);

@@ -266,8 +266,8 @@ void Preparation::use_locked(const Fence& attempt, Starting& starting,
   if (const auto* refused = outcome ? std::get_if<FailedToStart>(&*outcome) : nullptr;
       refused != nullptr && refused->exit == 125)
     return fail(attempt, FailedToStart{refused->errno_value, 125, refused->message});
-  const std::string message = "cannot build the environment from " + locked.file + " on " +
-                              deps_.local.identity.name + " (see 'gpl logs " +
+  const std::string message = "cannot build the environment from " + relative_path(locked.file) +
+                              " on " + deps_.local.identity.name + " (see 'gpl logs " +
                               std::to_string(failure->job.value) +
                               "'): " + (found.error.empty() ? failure->reason : found.error);
   const bool lacks_tool = outcome == Outcome{Exited{127}};
