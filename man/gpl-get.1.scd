@@ -64,7 +64,7 @@ A resumed attempt finds only its *--checkpoint* directory, so a log outside it s
 logs by their names: _.csv_, _.tsv_, _.jsonl_, _.ndjson_ and _.log_ files, and _.txt_ files
 with "log" in the name.
 
-A file is written outside the target directory only through your own symbolic link, if a
+A symbolic link that leads out of the target directory is followed only if it is your own, and a
 _PATTERN_ or your job's *--out* names it. An environment that the job built is downloaded
 only if a _PATTERN_ names it. OUTPUT FILES in *gpl-run*(1) has both rules.
 
@@ -92,7 +92,8 @@ only if a _PATTERN_ names it. OUTPUT FILES in *gpl-run*(1) has both rules.
 	Restore the submitted directory instead of the output files. See SOURCE.
 
 *--force*
-	Overwrite local files even if they changed after the job was submitted.
+	Overwrite local files even if they changed after the job was submitted. See also PARENT
+	DIRECTORIES.
 
 *--follow-links*
 	Download through any symbolic link that leads out of the target directory.
@@ -114,6 +115,27 @@ only if a _PATTERN_ names it. OUTPUT FILES in *gpl-run*(1) has both rules.
 
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).
+
+# PARENT DIRECTORIES
+
+A job can write above its submitted directory, as in _../results/model.pt_. Such a file is
+downloaded in these cases:
+
+- A _PATTERN_ or a typed *--out* matches it. Its path is relative to the target directory, and
+  may lead out of the project.
+- It is inside the project, and your job's *--out* matches it.
+- It is inside the project, and does not exist yet. *--force* also replaces an existing file.
+
+For the last two, *gpl get* must run in the submitted directory, without another target. One
+line names the other files, and the command that downloads them. The exit status is then 1 only
+if no file was downloaded.
+
+A pattern matches only paths with as many leading _.._ as it has, so _._ and wildcards stay in
+the submitted directory. _.._ alone matches everything in the parent, including the submitted
+directory. An absolute pattern inside the project is taken relative to the current directory.
+
+With several jobs, a grid, *--per-task* or *--source*, no file leaves its own directory.
+_../x_ is then written as _gpl-parent-1/x_, and _../../x_ as _gpl-parent-2/x_.
 
 # GIT REPOSITORIES
 
@@ -167,7 +189,8 @@ it is, unless you pass *--force*. The job's version is saved as _NAME.gpl-JOB-so
 exit code is 1.
 
 Files from *--data*, _.git_ and gpl's own _.gpl_ are left out, unless a _PATTERN_ starts
-with their path. Inputs from other jobs are not part of the source.
+with their path. Inputs from other jobs are not part of the source. The project's files above
+the submitted directory need a _PATTERN_ such as _../lib_ or _.._; see PARENT DIRECTORIES.
 
 The peer that accepted a job keeps its source while the job is in the cluster's history,
 by default for a week after its end. A full disk removes the last copy only with

@@ -20,6 +20,9 @@ _JOB_ selects one job, some of its tasks or a local run, as in *gpl-get*(1). _PA
 file, a directory or a glob, relative to the job's directory. Only the job's owner and
 administrators can list its files.
 
+Files above the submitted directory have paths such as _../results/model.pt_. See PARENT
+DIRECTORIES in *gpl-get*(1).
+
 # OPTIONS
 
 *--source*
@@ -52,7 +55,8 @@ some files could not be listed. Each file has these keys:
 	In an array with *--nodes*, the node that wrote the file. It is absent for node 0.
 
 *local_path*
-	Where *gpl get* puts the file. It differs from *path* for a grid.
+	Where *gpl get* puts the file. It differs from *path* for a grid, and for source files
+	above the submitted directory.
 
 *bytes*
 	The size, or null for a symbolic link.

@@ -7,6 +7,7 @@
 #include "gpl/client/callers_python.h"
 #include "gpl/client/job_grid.h"
 #include "gpl/client/text_table.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/jobspec/project_defaults.h"
 #include "gpl/views/grid_json.h"
 #include "gpl/views/json.h"
@@ -22,12 +23,13 @@ struct SizeTree {
   std::map<std::string, SizeTree> below;  ///< the names of folders end with a slash
 };
 
-SizeTree sizes_of(const std::vector<artifact::Entry>& entries) {
-  SizeTree root;
+/// Returns one tree for each level. Level 0 is always present.
+std::map<std::size_t, SizeTree> sizes_of(const std::vector<artifact::Entry>& entries) {
+  std::map<std::size_t, SizeTree> roots{{0, {}}};
   for (const artifact::Entry& entry : entries) {
     if (entry.type == artifact::EntryType::directory) continue;
-    std::string_view rest = entry.path;
-    for (SizeTree* at = &root;;) {
+    auto [level, rest] = split_level(entry.path);
+    for (SizeTree* at = &roots[level];;) {
       at->bytes += entry.size_bytes;
       ++at->files;
       if (rest.empty()) break;
@@ -36,7 +38,7 @@ SizeTree sizes_of(const std::vector<artifact::Entry>& entries) {
       rest.remove_prefix(end);
     }
   }
-  return root;
+  return roots;
 }
 
 /// The largest first; what has less than a tenth of `all_bytes` is not opened.
@@ -71,7 +73,7 @@ std::string ignored_text(const std::vector<artifact::Ignored>& ignored) {
   constexpr std::size_t most_named = 4;
   std::map<std::string, std::vector<std::string>> by_rule;
   for (const artifact::Ignored& each : ignored)
-    by_rule[each.rule].push_back(each.path + (each.is_folder ? "/" : ""));
+    by_rule[each.rule].push_back(relative_path(each.path) + (each.is_folder ? "/" : ""));
   client::TextTable table{{"EXCLUDED BY", "PATHS"}, {}};
   for (auto& [rule, paths] : by_rule) {
     const std::size_t more = paths.size() - std::min(paths.size(), most_named);
@@ -86,8 +88,8 @@ std::string ignored_text(const std::vector<artifact::Ignored>& ignored) {
 std::string inputs_text(const std::vector<JobInput>& inputs) {
   client::TextTable table{{"FROM JOB", "PATH", "STAGED AS"}, {}};
   for (const JobInput& input : inputs)
-    table.rows.push_back(
-        {{client::selector_of(input), printable(input.path), printable(input.name)}});
+    table.rows.push_back({{client::selector_of(input), printable(relative_path(input.path)),
+                           printable(relative_path(input.name))}});
   return inputs.empty() ? "" : "\n" + client::to_text(table, std::nullopt);
 }
 
@@ -173,39 +175,42 @@ std::string travel_text(const JobDescription& job, artifact::Selection selection
                         const std::vector<SkippedDefault>& skipped, const PlannedTasks& tasks,
                         bool as_json) {
   const Boxed<JobPython>& own = job.requirement.python;
-  const SizeTree packages = sizes_of(python);
+  const SizeTree packages = sizes_of(python).at(0);
   if (as_json) {
     std::erase_if(selection.entries, [](const artifact::Entry& entry) {
       return entry.type == artifact::EntryType::directory;
     });
-    return to_text(
-        {{"schema", 1},
-         {"files", list_of(selection.entries, views::file_json)},
-         {"options", list_of(origins, origin_json)},
-         {"skipped_defaults", skipped_json(skipped)},
-         {"task_count", count_tasks(job.shape)},
-         {"tasks", tasks.json},
-         {"inputs",
-          list_of(*job.spec.inputs,
-                  [](const JobInput& input) {
-                    return Json{{"job", input.job}, {"path", input.path}, {"name", input.name}};
-                  })},
-         {"left_out", list_of(selection.ignored,
-                              [](const artifact::Ignored& each) {
-                                return Json{{"path", each.path}, {"rule", each.rule}};
-                              })},
-         {"python", own ? Json{{"root", own->environment.root},
-                               {"travels", own->travels},
-                               {"files", packages.files},
-                               {"size_bytes", packages.bytes}}
-                        : Json(nullptr)}});
+    return to_text({{"schema", 1},
+                    {"files", list_of(selection.entries, views::file_json)},
+                    {"options", list_of(origins, origin_json)},
+                    {"skipped_defaults", skipped_json(skipped)},
+                    {"task_count", count_tasks(job.shape)},
+                    {"tasks", tasks.json},
+                    {"inputs", list_of(*job.spec.inputs,
+                                       [](const JobInput& input) {
+                                         return Json{{"job", input.job},
+                                                     {"path", relative_path(input.path)},
+                                                     {"name", relative_path(input.name)}};
+                                       })},
+                    {"left_out",
+                     list_of(selection.ignored,
+                             [](const artifact::Ignored& each) {
+                               return Json{{"path", relative_path(each.path)}, {"rule", each.rule}};
+                             })},
+                    {"python", own ? Json{{"root", own->environment.root},
+                                          {"travels", own->travels},
+                                          {"files", packages.files},
+                                          {"size_bytes", packages.bytes}}
+                                   : Json(nullptr)}});
   }
-  const SizeTree folder = sizes_of(selection.entries);
   client::TextTable table{{"SIZE", "FILES", "STAGED"}, {}};
-  add_size_rows(folder, "", job.spec.folder, folder.bytes, table);
+  for (const auto& [level, tree] : sizes_of(selection.entries))
+    add_size_rows(tree, "", level == 0 ? job.spec.folder : relative_path(stored_path(level, "")),
+                  tree.bytes, table);
   if (const LockedEnvironment* locked = job.requirement.locked->get())
-    add_size_rows({}, "", "Python from " + printable(locked->file) + " (built by the worker)", 0,
-                  table);
+    add_size_rows(
+        {}, "", "Python from " + printable(relative_path(locked->file)) + " (built by the worker)",
+        0, table);
   if (own)
     add_size_rows(packages, "",
                   "Python " + own->environment.name + (own->travels ? "" : " (no upload needed)"),

@@ -6,6 +6,7 @@
 #include "gpl/client/compared_runs.h"
 #include "gpl/client/comparison.h"
 #include "gpl/client/source_diff.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/out_of_memory.h"
 #include "gpl/views/metrics_file.h"
 
@@ -52,7 +53,7 @@ std::string compare_fault(const ParsedOptions& options) {
     if (options.has(name) && options.last(name).empty()) return "--" + name + " must not be empty";
   if (options.has("limit") && number_in<std::size_t>(options.last("limit")).value_or(0) == 0)
     return "--limit needs a positive integer, not " + in_quotes(options.last("limit"));
-  const Status valid = views::validate_metrics_pattern(options.last("metrics"));
+  const Status valid = views::validate_metrics_pattern(stored_path(options.last("metrics")));
   return valid.ok() ? "" : valid.error().message;
 }
 

@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <functional>
 #include <iterator>
 #include <limits>
@@ -17,6 +18,7 @@
 #include "gpl/artifact/entry.h"
 #include "gpl/artifact/unnamed_environments.h"
 #include "gpl/artifact/write_gate.h"
+#include "gpl/client/download_paths.h"
 #include "gpl/client/fetch.h"
 #include "gpl/client/job_mirror.h"
 #include "gpl/client/job_source.h"
@@ -26,6 +28,7 @@
 #include "gpl/client/run_report.h"
 #include "gpl/core/id.h"
 #include "gpl/core/job.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/core/time.h"
 #include "gpl/dev/sync_record.h"
@@ -92,6 +95,7 @@ struct KeptJob {
                                             const artifact::Sparing& sparing)>
       bring;
   std::vector<std::string> own_outputs = {};  ///< its --out patterns, if this user chose them
+  std::string submitted_directory = {};
 };
 
 /// "job 12 (make): out.bin 3 KB", to stderr.
@@ -157,11 +161,24 @@ class Getting {
     return several ? target + "/" + job : target;
   }
 
+  artifact::ParentRules parent_rules(const std::string& submitted_directory, bool several) const {
+    if (several || is_source()) return {.encloses = true};
+    std::error_code ignored;
+    if (!std::filesystem::equivalent(submitted_directory, ".", ignored) ||
+        !std::filesystem::equivalent(target_of("", false), ".", ignored))
+      return {};
+    return {.project_levels = client::project_levels_above("."),
+            .creates = true,
+            .replaces = options_.has("force")};
+  }
+
   artifact::Sparing sparing_for(JobId job, Instant taken_at, bool runs,
-                                const std::vector<std::string>& own_outputs) const {
+                                const std::vector<std::string>& own_outputs,
+                                const artifact::ParentRules& parents) const {
     artifact::Sparing sparing = client::sparing_of(
         job, options_.has("force") ? Instant{std::numeric_limits<std::int64_t>::max()} : taken_at);
     if (is_source()) sparing.suffix += "-source";
+    sparing.parents = parents;
     sparing.is_provisional = runs;
     sparing.extends = extends();
     if (follows()) sparing.keeps_newer_since = taken_at;
@@ -180,7 +197,7 @@ class Getting {
         is_source() ? job.files : select(job.files, omitted);
     client::report_environments(omitted, job.name, client::Voice(quiet()));
     std::vector<artifact::Entry> done;
-    if (!wanted.empty()) done = bring(job, wanted, target);
+    if (!wanted.empty()) done = bring(job, wanted, target, several);
     if (!quiet() && !done.empty()) say_got(job, done, target);
     written_ += done.size();
     jobs_.push_back({{"job", job.job}, {"files", list_of(done, views::file_json)}});
@@ -201,13 +218,14 @@ class Getting {
     }
     if (options_.has("json"))
       if (const int code = print(to_text({{"schema", 1}, {"jobs", jobs_}})); code != 0) return code;
-    return failed_ ? 1 : 0;
+    return failed_ || (written_ == 0 && has_withheld_above_) ? 1 : 0;
   }
 
  private:
   std::vector<artifact::Entry> bring(const KeptJob& job, const std::vector<artifact::Entry>& wanted,
-                                     const std::string& target) {
-    const artifact::Sparing sparing = sparing_for(job.job, job.taken_at, job.runs, job.own_outputs);
+                                     const std::string& target, bool several) {
+    const artifact::Sparing sparing = sparing_for(job.job, job.taken_at, job.runs, job.own_outputs,
+                                                  parent_rules(job.submitted_directory, several));
     const Status made = posix::make_folders(target, 0777);
     Result<artifact::Delivered> delivered =
         made.ok() ? job.bring(wanted, target, sparing) : Result<artifact::Delivered>(made.error());
@@ -224,6 +242,8 @@ class Getting {
     client::report_withheld(delivered.value().withheld, job.name, client::Voice(quiet()),
                             is_source());
     has_withheld_ = has_withheld_ || !delivered.value().withheld.empty();
+    for (const artifact::Withheld& file : delivered.value().withheld)
+      if (file.cause != artifact::Withheld::Cause::git) has_withheld_above_ = true;
     return std::move(delivered.value().done);
   }
 
@@ -233,6 +253,7 @@ class Getting {
   std::size_t written_ = 0;
   bool failed_ = false;
   bool has_withheld_ = false;
+  bool has_withheld_above_ = false;
   bool some_runs_ = false;
   bool has_environment_ = false;
   std::string last_;                    ///< job
@@ -243,8 +264,9 @@ class Getting {
 struct ListedJob {
   const client::ChosenJob& chosen;
   Result<client::JobFiles> files;
-  std::optional<JobSpec> spec = {};  ///< only if it has declared files
-  std::size_t skipped = 0;           ///< files that --out has delivered
+  std::optional<JobSpec> spec =
+      {};                   ///< only if it has declared files, or files above its directory
+  std::size_t skipped = 0;  ///< files that --out has delivered
 };
 
 std::optional<JobSpec> find_job_spec(client::Session& session, JobId job) {
@@ -301,7 +323,9 @@ std::vector<ListedJob> list_files(client::Session& session, std::span<const clie
     if (!listed.files.ok()) continue;
     client::JobFiles& files = listed.files.value();
     if (getting.is_per_task()) files.separate_tasks();
-    if (!files.has_declared()) continue;
+    if (!files.has_declared() &&
+        std::ranges::none_of(files.listed(), is_above, &wire::ResultFile::path))
+      continue;
     listed.spec = find_job_spec(session, chosen.job.id);
     if (getting.has_patterns() || getting.follows() || !files.has_delivered()) continue;
     const std::size_t before = files.entries().size();
@@ -350,7 +374,8 @@ void get_job(ListedJob& listed, bool several, Getting& getting) {
   };
   getting.get(
       {job.id, client::selector_of({chosen}), !job.ended_at, job.command, synced.selected_at(),
-       std::move(entries), bring, spec && job.is_own ? spec->outputs : std::vector<std::string>()},
+       std::move(entries), bring, spec && job.is_own ? spec->outputs : std::vector<std::string>(),
+       spec ? spec->folder : ""},
       several);
   for (const std::string& warning : files.value().take_warnings()) complain(warning);
   const std::string& lacking = files.value().lacking();
@@ -384,21 +409,27 @@ void get_source(client::Session& session, const wire::JobSummary& job, bool seve
   Result<client::JobSource> listed = client::list_source(session, job.id);
   if (!listed.ok()) return getting.fail(listed.error());
   client::JobSource& source = listed.value();
+  const client::Voice voice(getting.quiet());
+  const std::vector<std::string> patterns = source.with_project_git(getting.patterns());
+  if (const std::string all = source.project_pattern(); patterns.empty() && !all.empty())
+    voice.say(name_of_job(job.id) +
+              " also had other files of its project. To include them, run: gpl get --source " +
+              std::to_string(job.id.value) + " " + all);
   source.files.keep_only(
-      [&](const wire::ResultFile& file) { return source.selects(getting.patterns(), file.path); });
+      [&](const wire::ResultFile& file) { return source.selects(patterns, file.path); });
   if (source.files.listed().empty())
     return getting.fail({Code::not_found, name_of_job(job.id) + " has no " +
                                               (getting.has_patterns() ? "matching " : "") +
                                               "source files"});
-  const client::Voice voice(getting.quiet());
-  const auto bring = [&](const auto& wanted, const std::string& target,
-                         const artifact::Sparing& sparing) {
+  const auto bring = [&](const auto& wanted, const std::string& target, artifact::Sparing sparing) {
+    sparing.gate.typed_patterns = patterns;
     auto delivered = source.files.bring(wanted, target, voice.shows_progress(), sparing);
     artifact::DestinationLinks links(target, sparing.links);
     std::vector<artifact::Entry> directories;
     for (const std::string& path : source.files.directories())
-      if (source.selects(getting.patterns(), path) && !links.on_way_to(path + "/"))
-        directories.emplace_back().path = path;
+      if (source.selects(patterns, path) && !links.on_way_to(enclosed_path(path) + "/"))
+        directories.emplace_back().path = enclosed_path(path);
+    for (std::string& pattern : sparing.gate.typed_patterns) pattern = enclosed_path(pattern);
     const auto create = [&](const std::vector<artifact::Entry>& admitted) {
       for (const artifact::Entry& each : admitted)
         if (Status made = posix::make_folders(joined({target, each.path}, "/"), 0777); !made.ok())
@@ -449,7 +480,8 @@ Result<int> follow_files(Call& call, std::vector<client::ChosenJob>& jobs, bool 
     };
     mirrored.push_back({chosen, getting.target_of(client::selector_of({chosen}), several),
                         getting.sparing_for(job.id, sync_record_of(job).selected_at(), true,
-                                            job.is_own ? spec.outputs : std::vector<std::string>()),
+                                            job.is_own ? spec.outputs : std::vector<std::string>(),
+                                            getting.parent_rules(spec.folder, several)),
                         getting.is_per_task(), select, download});
     job.ended_at = posix::wall_clock();
   }
@@ -477,7 +509,7 @@ int get(Call& call) {
   if (!meant.ok()) return complain_for("get", meant.error(), 1);
   auto& [jobs, runs, folders] = meant.value();
   const bool several = jobs.size() + runs.size() > 1;
-  Getting getting(call.options, {patterns, words.end()});
+  Getting getting(call.options, client::normalize_typed_patterns({patterns, words.end()}));
   if (getting.is_source()) {
     for (const client::ChosenJob& chosen : jobs)
       get_source(*call.session, chosen.job, several, getting);
@@ -502,8 +534,17 @@ int get(Call& call) {
     const auto bring = [&](const auto& wanted, const std::string& target, const auto& sparing) {
       return client::deliver_kept_run(run, wanted, target, sparing);
     };
-    getting.get({run.job, client::local_name(run.job), run.outcome.empty(), run.command,
-                 Instant{run.started_ms}, run.files, bring},
+    std::vector<artifact::Entry> files = run.files;
+    for (artifact::Entry& file : files) file.path = relative_path(file.path);
+    getting.get({run.job,
+                 client::local_name(run.job),
+                 run.outcome.empty(),
+                 run.command,
+                 Instant{run.started_ms},
+                 std::move(files),
+                 bring,
+                 {},
+                 run.source_folder},
                 several);
     if (!run.warning.empty()) complain(run.warning);
     for (const std::string& message : run.left_out) getting.fail({Code::too_large, message});

@@ -7,10 +7,12 @@
 #include "commands.h"
 #include "files/jobs_and_runs.h"
 #include "gpl/artifact/path_patterns.h"
+#include "gpl/client/download_paths.h"
 #include "gpl/client/fetch.h"
 #include "gpl/client/job_source.h"
 #include "gpl/client/job_words.h"
 #include "gpl/client/text_table.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/views/json.h"
 
@@ -65,8 +67,13 @@ Result<FileListing> listing_of_job(Call& call, const client::ChosenJob& chosen,
   if (call.options.has("source")) {
     const Result<client::JobSource> source = client::list_source(*call.session, chosen.job.id);
     if (!source.ok()) return source.error();
+    if (const std::string all = source.value().project_pattern(); paths.empty() && !all.empty())
+      complain("job " + listing.name +
+               " also had other files of its project. To include them, run: gpl ls --source " +
+               listing.name + " " + all);
+    const std::vector<std::string> patterns = source.value().with_project_git(paths);
     for (const wire::ResultFile& file : source.value().files.listed())
-      if (source.value().selects(paths, file.path)) listing.files.push_back(file);
+      if (source.value().selects(patterns, file.path)) listing.files.push_back(file);
     return listing;
   }
   const auto files =
@@ -84,12 +91,12 @@ std::string why_unavailable(const wire::ResultFile& file) {
   return *file.stored ? file.stored->value().unavailable : "";
 }
 
-std::string file_listing_json(const FileListing& listing) {
-  const auto row = [](const wire::ResultFile& file) -> Json {
+std::string file_listing_json(const FileListing& listing, bool is_source) {
+  const auto row = [&](const wire::ResultFile& file) -> Json {
     const std::string reason = why_unavailable(file);
     Json json = {{"task", array_task_of(file.task)},
-                 {"path", file.path},
-                 {"local_path", file.local_path()},
+                 {"path", relative_path(file.path)},
+                 {"local_path", is_source ? enclosed_path(file.path) : file.local_path()},
                  {"bytes", file.is_link ? Json(nullptr) : Json(file.size_bytes)},
                  {"modified_ms", file.mtime_ns / 1'000'000},
                  {"unavailable", reason.empty() ? Json(nullptr) : Json(reason)}};
@@ -111,7 +118,7 @@ std::string file_listing_table(const FileListing& listing) {
     std::vector<std::string> cells = {
         file.is_link ? "link" : format_file_size(file.size_bytes),
         file.mtime_ns == 0 ? "-" : client::local_time(Instant{file.mtime_ns / 1'000'000}),
-        printable(file.path)};
+        printable(relative_path(file.path))};
     if (listing.has_tasks)
       cells.insert(cells.begin(),
                    std::to_string(listing.job.value) + "." + format_task_id(file.task));
@@ -132,15 +139,16 @@ int list_job_files(Call& call) {
     return usage_error("ls", in_quotes(words.front()) + " must select exactly one job");
   const bool is_source = call.options.has("source");
   if (is_source && jobs.empty()) return complain_for("ls", no_source_error(runs.front()), 1);
-  const std::vector<std::string> paths(words.begin() + 1, words.end());
+  const std::vector<std::string> paths =
+      client::normalize_typed_patterns({words.begin() + 1, words.end()});
   Result<FileListing> found =
       jobs.empty() ? listing_of_run(runs.front()) : listing_of_job(call, jobs.front(), paths);
   if (!found.ok()) return complain_for("ls", found.error(), 1);
   FileListing& listing = found.value();
   const artifact::PathPatterns patterns(paths);
-  if (!paths.empty())
+  if (!paths.empty() && !is_source)
     std::erase_if(listing.files, [&](const auto& file) { return !patterns.matches(file.path); });
-  if (const int code = print(call.options.has("json") ? file_listing_json(listing)
+  if (const int code = print(call.options.has("json") ? file_listing_json(listing, is_source)
                                                       : file_listing_table(listing));
       code != 0)
     return code;

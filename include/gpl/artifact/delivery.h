@@ -1,5 +1,6 @@
 #pragma once
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -23,10 +24,12 @@ struct Undelivered {
   std::string reason;           ///< follows the path in a sentence: "cannot be written: ..."
   bool is_behind_link = false;  ///< LinkRules did not allow it
 };
-/// An entry that the WriteGate left out.
+/// An entry that the WriteGate or the ParentRules left out.
 struct Withheld {
+  enum class Cause { git, outside, exists };
   Entry entry;
   std::string pattern;  ///< selects it in `gpl get`, with the others that have the same cause
+  Cause cause = Cause::git;
 };
 struct Delivered {
   std::vector<Entry> done;
@@ -41,7 +44,17 @@ struct GateRules {
   bool has_task_directories = false;  ///< patterns do not include the first name of a path
   /// More files will follow. Half of a new repository would by then count as an existing one.
   bool postpones_repositories = false;
-  bool is_private_target = false;  ///< a temporary directory of gpl's own
+  bool is_private_target = false;         ///< a temporary directory of gpl's own
+  std::set<std::string> kept_paths = {};  ///< existing files that must not change
+};
+
+/// What a download may write above its target, apart from the files that a typed pattern matches.
+struct ParentRules {
+  /// How many levels belong to the project. LinkRules::own_patterns count there.
+  std::size_t project_levels = 0;
+  bool creates = false;   ///< other files of the project
+  bool replaces = false;  ///< those files, if they exist
+  bool encloses = false;  ///< every file goes to its `enclosed_path` instead
 };
 
 /// A file that was changed since then is not replaced by another content: that gets its name and
@@ -64,6 +77,7 @@ struct Sparing {
   /// one.
   Instant keeps_newer_since = since;
   GateRules gate = {};
+  ParentRules parents = {};
 
   /// Whether the local file at `path` counts as changed by the user.
   bool protects(const std::string& path, const Entry& local) const;

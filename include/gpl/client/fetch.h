@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "gpl/artifact/delivery.h"
 #include "gpl/artifact/entry.h"
+#include "gpl/artifact/level_delivery.h"
 #include "gpl/client/job_choice.h"
 #include "gpl/client/session.h"
 #include "gpl/core/attempt.h"
@@ -36,7 +36,7 @@ class JobFiles {
   static Result<JobFiles> ask(Session& session, wire::AskResults request,
                               std::optional<TaskRange> tasks = {});
 
-  /// The files and links, by their paths in the job's directory.
+  /// The files and links, with paths in the relative form (job_paths.h).
   std::vector<artifact::Entry> entries() const;
   const std::vector<wire::ResultFile>& listed() const { return results_.files; }
   /// Only the listing of a source has directories.
@@ -64,10 +64,12 @@ class JobFiles {
   /// returned with the reason, also after SIGINT, SIGTERM or SIGHUP. Fails only if nothing can be
   /// written to `target`. `wanted` has paths in the job's directory, and the result has local
   /// paths. Files pass a WriteGate. One whose local copy is newer stays, and counts as downloaded.
+  /// `sparing.parents` decides about the files above the submitted directory.
   Result<artifact::Delivered> bring(const std::vector<artifact::Entry>& wanted,
                                     const std::string& target, bool shows_progress,
                                     const artifact::Sparing& sparing);
   /// The same for a temporary directory of gpl's own, in which nothing needs protection.
+  /// Each file goes to its `enclosed_path`.
   Result<artifact::Delivered> bring(const std::vector<artifact::Entry>& wanted,
                                     const std::string& target);
 
@@ -101,6 +103,8 @@ class JobFiles {
       : session_(session), job_(job), results_(std::move(results)) {}
 
   Selection select(const std::vector<artifact::Entry>& wanted) const;
+  Result<artifact::Delivered> bring_level(const Selection& all, const artifact::DeliveryLevel& part,
+                                          bool shows_progress);
   void warn_of_restarted_logs(const Selection& selection);
   std::vector<artifact::Entry> take_outdated(Selection& selection, const DownloadRecord& record,
                                              const artifact::Sparing& sparing);

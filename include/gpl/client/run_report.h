@@ -56,14 +56,14 @@ bool matches_any(const std::vector<std::string>& patterns, const std::string& pa
 
 /// Brings what --out names of all that was made, and says what it could not, and which pattern
 /// takes nothing. `bring` writes files to the caller's folder. A job that failed to start gets no
-/// warning about its patterns.
+/// warning about its patterns. `bring` and the result get paths in the relative form.
 Results bring_results(
     std::vector<artifact::Entry> made, const JobSpec& spec,
     const std::function<Result<artifact::Delivered>(const std::vector<artifact::Entry>&)>& bring,
     const Voice& voice, bool failed_to_start = false);
 
 /// Of files that stayed where they were made: "1 new and 2 changed files". `staged`: the paths that
-/// the caller's tree had, ordered; nothing: not known.
+/// the caller's tree had, in the stored form and ordered; nothing: not known.
 std::string count_kept(const std::vector<artifact::Entry>& files,
                        const std::vector<std::string>* staged);
 
@@ -73,11 +73,12 @@ std::string name_some(const std::vector<artifact::Entry>& files);
 /// What was changed here since the job's files were taken stays, and its result becomes
 /// NAME.gpl-JOB.
 artifact::Sparing sparing_of(JobId job, Instant taken_at);
-/// The same for `--out`. `selector` names the job for `gpl get`.
+/// The same for `--out`. `selector` names the job for `gpl get`. `target` is the download's.
 artifact::Sparing sparing_for_out(JobId job, const std::string& selector, Instant taken_at,
                                   bool follows_links, std::vector<std::string> own_patterns,
-                                  std::vector<std::string> typed_patterns);
-/// Prints what the write gate has left out, and how to download it.
+                                  std::vector<std::string> typed_patterns,
+                                  const std::string& target = ".");
+/// Prints what a download has left out, and how to download it.
 void report_withheld(const std::vector<artifact::Withheld>& files, const std::string& selector,
                      const Voice& voice, bool is_source = false);
 /// Prints how to download the environments that the job has built.

@@ -11,7 +11,9 @@
 
 #include "artifact/gate/git_settings.h"
 #include "gpl/artifact/folder.h"
+#include "gpl/artifact/level_delivery.h"
 #include "gpl/core/job.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/file_system.h"
 
@@ -73,6 +75,11 @@ mode_t mode_on_disk(const std::string& path) {
     struct stat status = {};
     return ::fstatat(at, rest, &status, AT_SYMLINK_NOFOLLOW) == 0 ? status.st_mode : mode_t{0};
   });
+}
+
+bool are_equal_links(const std::string& one, const std::string& other) {
+  const std::optional<std::string> target = at_long_path(one, read_link);
+  return target && target == at_long_path(other, read_link);
 }
 
 /// Returns the path that follows `prefix` in a file such as a gitfile, or "".
@@ -214,10 +221,11 @@ WriteGate::Role WriteGate::role_of(const std::string& path) {
 WriteGate::Place WriteGate::place_of(const std::string& destination) {
   Place place;
   // The user may work inside a repository, such as in a linked work tree of a bare one.
-  std::size_t end =
-      is_strictly_below(destination, current_directory_) && !current_directory_.empty()
-          ? current_directory_.rfind('/')
-          : 0;
+  const std::string& target = route_to("").end;
+  const bool is_elsewhere = !is_strictly_below(destination, current_directory_) &&
+                            is_strictly_below(current_directory_, target);
+  const std::string& start = is_elsewhere ? target : current_directory_;
+  std::size_t end = is_strictly_below(destination, start) && !start.empty() ? start.rfind('/') : 0;
   while (end != std::string::npos) {
     end = destination.find('/', end + 1);
     const std::string top = destination.substr(0, end);
@@ -287,10 +295,15 @@ std::string WriteGate::active_part(const std::string& source, const std::string&
 }
 
 std::string WriteGate::path_in_job(const std::string& path) const {
-  return rules_.has_task_directories ? path.substr(path.find('/') + 1) : path;
+  if (!rules_.has_task_directories) return path;
+  const std::string enclosed = path.substr(path.find('/') + 1);
+  const std::string stored = "." + enclosed;
+  return stored.starts_with(parent_prefix) && is_above(stored) ? relative_path(stored) : enclosed;
 }
 
 std::optional<Withheld> WriteGate::judge(const std::string& source, const Entry& entry) {
+  if (rules_.kept_paths.contains(entry.path))
+    return Withheld{entry, entry.path, Withheld::Cause::exists};
   if (allows(entry.path)) return std::nullopt;
   const std::string destination = destination_of(entry.path);
   auto [role, top] = place_of(destination);
@@ -310,6 +323,7 @@ std::optional<Withheld> WriteGate::judge(const std::string& source, const Entry&
 }
 
 bool WriteGate::allows(const std::string& path) {
+  if (rules_.kept_paths.contains(path)) return false;
   return rules_.is_private_target || git_patterns_.matches(path_in_job(path)) ||
          place_of(destination_of(path)).role == Role::none;
 }
@@ -341,7 +355,7 @@ Result<Delivered> WriteGate::pass(const std::string& from, const std::vector<Ent
           {entry, "would be written through a path that this download changes"});
     else if (std::optional<Withheld> withheld = judge(source, entry); !withheld)
       admitted.push_back(entry);
-    else if (has_same_content(source, destination))
+    else if (has_same_content(source, destination) || are_equal_links(source, destination))
       others.done.push_back(entry);
     else
       others.withheld.push_back(*std::move(withheld));
@@ -362,9 +376,16 @@ Result<Delivered> WriteGate::pass(const std::string& from, const std::vector<Ent
 
 Result<Delivered> deliver_through_gate(const std::string& from, const std::vector<Entry>& entries,
                                        const std::string& to, Handover handover,
-                                       const Sparing& sparing) {
-  return WriteGate(to, sparing.gate).pass(from, entries, [&](const std::vector<Entry>& admitted) {
-    return deliver(from, admitted, to, handover, sparing);
+                                       const Sparing& sparing, SourceLayout layout) {
+  return deliver_by_level(entries, to, sparing, [&](const DeliveryLevel& part) {
+    const std::string name = stored_path(part.level, "");
+    std::string source = from;
+    if (part.level > 0)
+      source += "/" + (layout == SourceLayout::stored ? name : relative_path(name));
+    const auto write = [&](const std::vector<Entry>& admitted) {
+      return deliver(source, admitted, part.target, handover, part.sparing);
+    };
+    return WriteGate(part.target, part.sparing.gate).pass(source, part.entries, write);
   });
 }
 

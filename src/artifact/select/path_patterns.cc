@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "artifact/select/ignore.h"
+#include "gpl/core/job_paths.h"
 
 namespace gpl::artifact {
 
@@ -12,33 +13,35 @@ PathPatterns::PathPatterns(const std::vector<std::string>& patterns) {
   for (std::string_view pattern : patterns) {
     while (pattern.starts_with("./")) pattern.remove_prefix(2);
     while (pattern.ends_with('/')) pattern.remove_suffix(1);
-    if (pattern.empty() || pattern == ".") {
-      matches_all_ = true;
+    const auto [level, rest] = split_level(pattern);
+    if (rest.empty() || rest == ".") {
+      whole_levels_ = std::max(whole_levels_, level + 1);
       continue;
     }
-    globs_.push_back(std::make_shared<const Glob>(pattern));
-    const std::size_t wildcard = pattern.find_first_of("*?[\\");
-    if (wildcard == std::string_view::npos)
-      literal_paths_.emplace_back(pattern);
-    else if (const std::size_t slash = pattern.rfind('/', wildcard);
-             slash != std::string_view::npos)
-      literal_paths_.emplace_back(pattern.substr(0, slash));
+    globs_.emplace_back(level, std::make_shared<const Glob>(rest));
+    const std::size_t wildcard = rest.find_first_of("*?[\\");
+    const std::size_t end =
+        wildcard == std::string_view::npos ? rest.size() : rest.rfind('/', wildcard);
+    if (end != std::string_view::npos)
+      literal_paths_.push_back(relative_path(stored_path(level, rest.substr(0, end))));
   }
 }
 
 bool PathPatterns::names_literally(const std::string& path) const {
+  const std::string start = relative_path(path) + "/";
   return std::ranges::any_of(literal_paths_, [&](const std::string& literal) {
-    return (literal + "/").starts_with(path + "/");
+    return (literal + "/").starts_with(start);
   });
 }
 
 bool PathPatterns::matches(const std::string& path) const {
-  for (const auto& glob : globs_)
-    for (std::size_t end = 0; end != std::string::npos;) {
-      end = path.find('/', end + 1);
-      if (glob->matches(std::string_view(path).substr(0, end))) return true;
+  const auto [level, rest] = split_level(path);
+  for (const auto& [glob_level, glob] : globs_)
+    for (std::size_t end = 0; glob_level == level && end != std::string::npos;) {
+      end = rest.find('/', end + 1);
+      if (glob->matches(rest.substr(0, end))) return true;
     }
-  return matches_all_;
+  return level < whole_levels_;
 }
 
 }  // namespace gpl::artifact

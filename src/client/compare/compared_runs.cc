@@ -11,7 +11,9 @@
 #include "gpl/artifact/path_patterns.h"
 #include "gpl/attempt/attachments.h"
 #include "gpl/attempt/task_lines.h"
+#include "gpl/client/download_paths.h"
 #include "gpl/core/bytes.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/views/metrics_file.h"
 
 namespace gpl::client {
@@ -67,7 +69,9 @@ wire::TaskMetrics read_local_metrics(const KeptRun& run, const std::string& patt
   std::string path;
   for (const artifact::Entry& file : run.files) {
     if (file.type == artifact::EntryType::directory || !patterns.matches(file.path)) continue;
-    if (!path.empty()) return {.problem = views::format_ambiguous_metrics(path, file.path)};
+    if (!path.empty())
+      return {.problem =
+                  views::format_ambiguous_metrics(relative_path(path), relative_path(file.path))};
     path = file.path;
   }
   if (path.empty() && run.outcome.empty()) return {};
@@ -76,9 +80,11 @@ wire::TaskMetrics read_local_metrics(const KeptRun& run, const std::string& patt
                        ". A local run does not keep the files that --out has delivered"};
   const RecordedFile recorded =
       run.manifest.contains(path) ? run.manifest.at(path) : RecordedFile();
-  wire::TaskMetrics metrics =
-      views::read_metrics_file(artifact::open_own_file(AT_FDCWD, run.files_path + "/" + path).get(),
-                               {path, recorded.size_bytes, {}, is_growing}, recorded.content);
+  const std::string on_disk =
+      run.files_path + "/" + (run.outcome.empty() ? relative_path(path) : path);
+  wire::TaskMetrics metrics = views::read_metrics_file(
+      artifact::open_own_file(AT_FDCWD, on_disk).get(),
+      {relative_path(path), recorded.size_bytes, {}, is_growing}, recorded.content);
   if (metrics.problem.empty()) metrics.problem = run.warning;
   return metrics;
 }
@@ -102,7 +108,8 @@ void RunCollector::start(const std::vector<ChosenJob>& jobs) {
 }
 
 Status RunCollector::plan(const std::vector<ChosenJob>& jobs) {
-  if (Status valid = views::validate_metrics_pattern(metrics_); !valid.ok()) return valid;
+  if (Status valid = views::validate_metrics_pattern(stored_path(metrics_)); !valid.ok())
+    return valid;
   if (session_.level() < wire::AskTasks::added_in)
     return Error{Code::unsupported, "the peer runs gpl " + session_.peer_version() +
                                         ", which cannot compare jobs. Upgrade it to " GPL_VERSION};
@@ -147,10 +154,12 @@ void RunCollector::request_pages() {
       ++requested_;
     const Page page = Page(runs_).subspan(first, requested_ - first);
     ++open_pages_;
-    requests_.push_back(session_.ask(
-        wire::AskTasks{
-            page.front().job->id, {first_task, page.back().row.attempt.task}, metrics_, points_},
-        [this, page](wire::Answer&& response) { take_report(page, response); }));
+    requests_.push_back(
+        session_.ask(wire::AskTasks{page.front().job->id,
+                                    {first_task, page.back().row.attempt.task},
+                                    stored_path(metrics_),
+                                    points_},
+                     [this, page](wire::Answer&& response) { take_report(page, response); }));
   }
 }
 
@@ -158,6 +167,10 @@ void RunCollector::take_report(Page page, wire::Answer& response) {
   if (!done_) return;
   auto* report = std::get_if<wire::TaskReport>(&response);
   if (report == nullptr) return std::exchange(done_, nullptr)(Session::unexpected(response));
+  if (const std::string parent = stored_path(split_level(metrics_).level, ""); !parent.empty())
+    for (wire::TaskRow& row : report->rows)
+      for (std::string* text : {&row.metrics.path, &row.metrics.problem, &row.metrics.note})
+        rewrite_path(*text, parent, relative_path(parent));
   auto run = page.begin();
   for (wire::TaskRow& row : report->rows)
     if (run != page.end() && run->row.attempt.task == row.attempt.task)

@@ -12,6 +12,7 @@
 #include <variant>
 #include <vector>
 
+#include "gpl/core/job_paths.h"
 #include "gpl/posix/file.h"
 #include "gpl/transfer/directory_target.h"
 #include "gpl/transfer/download.h"
@@ -59,7 +60,7 @@ transfer::Failures download_chunks(Session& session, JobId job, bool is_source,
         }));
   };
   const auto progress = [&](const std::string& path, std::uint64_t done, std::uint64_t all) {
-    line.show(path, done, all);
+    line.show(relative_path(path), done, all);
   };
 
   std::optional<transfer::Failures> failures;

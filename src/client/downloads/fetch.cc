@@ -22,8 +22,10 @@
 #include "gpl/artifact/path_patterns.h"
 #include "gpl/artifact/unnamed_environments.h"
 #include "gpl/artifact/write_gate.h"
+#include "gpl/client/download_paths.h"
 #include "gpl/client/progress_line.h"
 #include "gpl/core/job.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/node_id.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/signals.h"
@@ -62,7 +64,15 @@ std::optional<std::string> file_above(const std::map<std::string, const wire::Re
 bool is_named_like_a_log(const std::string& path) {
   static const artifact::PathPatterns logs(
       {"**/*.csv", "**/*.tsv", "**/*.jsonl", "**/*.ndjson", "**/*.log", "**/*log*.txt"});
-  return logs.matches(path);
+  return logs.matches(std::string(split_level(path).rest));
+}
+
+/// Only the level of a stored path may lead upwards.
+bool has_valid_local_path(const wire::ResultFile& file) {
+  const std::string path = file.local_path();
+  const auto [level, rest] = split_level(path);
+  return lies_in_a_folder(file.path) && lies_in_a_folder(rest) &&
+         (level == 0 || file.directory->empty());
 }
 
 }  // namespace
@@ -78,7 +88,7 @@ wire::AskResults results_so_far(const ChosenJob& chosen) {
 
 /// The files to download, each path once.
 struct JobFiles::Selection {
-  std::vector<WantedFile> files;
+  std::vector<WantedFile> files;                                   ///< sorted by path
   std::multimap<std::string, const wire::ResultFile*> duplicates;  ///< equal files of other tasks
   std::vector<artifact::Undelivered> conflicts;
 };
@@ -103,6 +113,9 @@ Result<JobFiles> JobFiles::ask(Session& session, wire::AskResults request,
     return std::move(waited).error();
   auto* results = std::get_if<wire::Results>(&*last);
   if (results == nullptr) return Session::unexpected(*last);
+  for (const wire::ResultFile& file : files)
+    if (file.path.starts_with("../"))
+      return Error{Code::denied, "the peer listed the invalid path " + in_quotes(file.path)};
   std::vector<std::string> directories;
   for (const wire::ResultFile& file : files)
     if (file.is_folder && *request.source) directories.push_back(file.path);
@@ -134,7 +147,8 @@ void JobFiles::separate_tasks() {
 std::vector<artifact::Entry> JobFiles::entries() const {
   std::vector<artifact::Entry> entries;
   entries.reserve(results_.files.size());
-  for (const wire::ResultFile& file : results_.files) entries.push_back(entry_of(file, file.path));
+  for (const wire::ResultFile& file : results_.files)
+    entries.push_back(entry_of(file, relative_path(file.path)));
   return entries;
 }
 
@@ -155,15 +169,17 @@ void JobFiles::exclude_delivered(const std::string& directory) {
     const std::optional<wire::StoredFile>& stored = *file.stored;
     const std::string path = file.local_path();
     struct stat status = {};
-    if (!stored || stored->use != wire::FileUse::delivered || !lies_in_a_folder(path) ||
+    if (!stored || stored->use != wire::FileUse::delivered || !has_valid_local_path(file) ||
         ::lstat((directory + "/" + path).c_str(), &status) != 0)
       return false;
-    const artifact::Entry local = artifact::entry_of(path, status);
+    const std::size_t rest_at = path.size() - split_level(path).rest.size();
+    const artifact::Entry local = artifact::entry_of(path.substr(rest_at), status);
     const bool has_shape = file.is_link
                                ? S_ISLNK(status.st_mode)
                                : S_ISREG(status.st_mode) && local.size_bytes == file.size_bytes;
     if (has_shape) {
-      const Result<std::vector<std::string>> hash = artifact::hash_files(directory, {local});
+      const Result<std::vector<std::string>> hash =
+          artifact::hash_files(directory + "/" + path.substr(0, rest_at), {local});
       if (hash.ok() && hash.value().front() == stored->content) return true;
     }
     // An edit changes the modification time. Damage does not, or it leaves nothing worth keeping.
@@ -175,14 +191,16 @@ void JobFiles::exclude_delivered(const std::string& directory) {
 
 JobFiles::Selection JobFiles::select(const std::vector<artifact::Entry>& wanted) const {
   std::set<std::string> paths;
-  for (const artifact::Entry& entry : wanted) paths.insert(entry.path);
+  for (const artifact::Entry& entry : wanted) paths.insert(stored_path(entry.path));
   Selection selection;
   std::map<std::string, const wire::ResultFile*> by_path;
   const artifact::UnnamedEnvironments environments(wanted, {});
   const auto conflict = [&](const wire::ResultFile& file, const std::string& reason) {
     std::string pattern;
     for (const std::string& root : environments.roots())
-      if (file.path.starts_with(root + "/")) pattern = " " + shell_words({"./" + root});
+      if (file.path.starts_with(stored_path(root) + "/"))
+        pattern = " " + shell_words({pattern_argument(root)});
+    if (is_above(file.local_path())) pattern += " --per-task";
     selection.conflicts.push_back(
         {entry_of(file, file.local_path()),
          reason + ". Fetch this copy with 'gpl get " + std::to_string(job_.value) + "." +
@@ -192,7 +210,7 @@ JobFiles::Selection JobFiles::select(const std::vector<artifact::Entry>& wanted)
   for (const wire::ResultFile& file : results_.files) {
     // A download that is repeated names its files by the paths that `bring` returned.
     if (!paths.contains(file.path) && !paths.contains(file.local_path())) continue;
-    if (!lies_in_a_folder(file.local_path())) {
+    if (!has_valid_local_path(file)) {
       selection.conflicts.push_back(
           {entry_of(file, file.local_path()), "has a path that leads out of the target directory"});
       continue;
@@ -209,7 +227,8 @@ JobFiles::Selection JobFiles::select(const std::vector<artifact::Entry>& wanted)
       continue;
     }
     const bool replaces = first->second->stored->value().holders.empty();
-    selection.duplicates.emplace(file.path, replaces ? std::exchange(first->second, &file) : &file);
+    selection.duplicates.emplace(first->first,
+                                 replaces ? std::exchange(first->second, &file) : &file);
   }
   for (const auto& [path, file] : by_path) {
     if (const std::optional<std::string> above = file_above(by_path, path))
@@ -264,20 +283,59 @@ Result<artifact::Delivered> JobFiles::bring(const std::vector<artifact::Entry>& 
                                             const std::string& target, bool shows_progress,
                                             const artifact::Sparing& sparing) {
   notices_.clear();
-  Selection selection = select(wanted);
-  DownloadRecord record(target);
+  caught_signal_ = 0;
+  const Selection selection = select(wanted);
+  std::vector<artifact::Entry> files;
+  files.reserve(selection.files.size());
+  for (const WantedFile& file : selection.files) files.push_back(entry_of(*file.listed, file.path));
+  artifact::Sparing rules = sparing;
+  allow_replacing_damaged(target, rules);
+  std::map<std::string, std::string> notices;
+  const auto write = [&](const artifact::DeliveryLevel& part) {
+    Result<artifact::Delivered> written = bring_level(selection, part, shows_progress);
+    for (const auto& [cause, message] : std::exchange(notices_, {})) {
+      std::string& text = notices[cause];
+      if (!text.empty()) text += "; ";
+      if (part.level > 0) text += "in " + in_quotes(part.target) + ", ";
+      text += message;
+    }
+    return written;
+  };
+  Result<artifact::Delivered> delivered = artifact::deliver_by_level(files, target, rules, write);
+  notices_ = std::move(notices);
+  if (delivered.ok()) {
+    std::vector<artifact::Undelivered>& failed = delivered.value().failed;
+    failed.insert(failed.begin(), selection.conflicts.begin(), selection.conflicts.end());
+    warn_of_restarted_logs(selection);
+  }
+  for (const auto& notice : notices_) warnings_.push_back(notice.second);
+  return delivered;
+}
+
+Result<artifact::Delivered> JobFiles::bring_level(const Selection& all,
+                                                  const artifact::DeliveryLevel& part,
+                                                  bool shows_progress) {
+  if (caught_signal_ != 0) return Error{Code::busy, "interrupted"};
+  Selection selection;
+  for (const artifact::Entry& entry : part.entries) {
+    const std::string path = relative_path(stored_path(part.level, entry.path));
+    selection.files.push_back(
+        {std::ranges::lower_bound(all.files, path, {}, &WantedFile::path)->listed, entry.path});
+    for (auto [each, end] = all.duplicates.equal_range(path); each != end; ++each)
+      selection.duplicates.emplace(entry.path, each->second);
+  }
+  const artifact::Sparing& sparing = part.sparing;
+  DownloadRecord record(part.target);
   const std::vector<artifact::Entry> outdated = take_outdated(selection, record, sparing);
   Result<artifact::Delivered> delivered =
-      download(selection, target, shows_progress, sparing, record);
+      download(selection, part.target, shows_progress, sparing, record);
   if (delivered.ok()) {
     const bool needs_record =
         (is_array_ || sparing.is_provisional) && !sparing.gate.is_private_target;
     record_downloaded(selection, delivered.value(), needs_record ? &record : nullptr);
-    warn_of_restarted_logs(selection);
     std::ranges::copy(outdated, std::back_inserter(delivered.value().done));
     std::ranges::stable_sort(delivered.value().done, {}, &artifact::Entry::path);
   }
-  for (const auto& notice : notices_) warnings_.push_back(notice.second);
   return delivered;
 }
 
@@ -290,7 +348,6 @@ Result<artifact::Delivered> JobFiles::download(const Selection& selection,
       std::ranges::all_of(selection.files, [](const WantedFile& file) {
         return !file.listed->directory->empty() && is_digit(file.path.front());
       });
-  allow_replacing_damaged(target, sparing);
   bool interrupted = false;
   const Result<posix::Signals> signals =
       posix::Signals::create(session_.loop(), {SIGINT, SIGTERM, SIGHUP}, [&](int number) {
@@ -324,12 +381,13 @@ Result<artifact::Delivered> JobFiles::download(const Selection& selection,
   for (const WantedFile& file : unverified) {
     Status brought = pieces.bring(file, landing.value().path());
     if (brought.ok() && pieces.was_changing())
-      warnings_.push_back(file.path + " changed during the download and may be incomplete");
+      warnings_.push_back(file.listed->local_path() +
+                          " changed during the download and may be incomplete");
     failures.push_back(brought.ok() ? std::nullopt : std::optional(std::move(brought).error()));
   }
 
   std::vector<artifact::Entry> arrived;
-  std::vector<artifact::Undelivered> failed = selection.conflicts;
+  std::vector<artifact::Undelivered> failed;
   bool may_resume = false;
   for (std::size_t i = 0; i < files.size(); ++i) {
     const artifact::Entry file = entry_of(*files[i].listed, files[i].path);
@@ -377,7 +435,7 @@ void JobFiles::warn_of_restarted_logs(const Selection& selection) {
   std::set<std::string> logs;
   for (const WantedFile& file : selection.files)
     if (*file.listed->was_restarted && is_named_like_a_log(file.path))
-      logs.insert(file.listed->path);
+      logs.insert(relative_path(file.listed->path));
   if (logs.empty()) return;
   notices_[restart_cause] =
       "warning: " + *logs.begin() +
@@ -391,13 +449,13 @@ void JobFiles::record_downloaded(const Selection& selection, const artifact::Del
   std::set<std::string> in_place;
   for (const artifact::Entry& entry : delivered.done) in_place.insert(entry.path);
   for (const auto& [path, beside] : delivered.spared) in_place.erase(beside);
-  const auto record = [&](const wire::ResultFile& file) {
+  const auto record = [&](const std::string& path, const wire::ResultFile& file) {
     const bool is_from_checkpoint = *file.stored && file.stored->value().is_from_checkpoint;
-    if (in_place.contains(file.local_path()) && !is_from_checkpoint)
+    if (in_place.contains(path) && !is_from_checkpoint)
       downloaded_.push_back({file.task, file.attempt, file.path, file.stored->has_value()});
   };
-  for (const WantedFile& file : selection.files) record(*file.listed);
-  for (const auto& [path, file] : selection.duplicates) record(*file);
+  for (const WantedFile& file : selection.files) record(file.path, *file.listed);
+  for (const auto& [path, file] : selection.duplicates) record(path, *file);
   if (origins == nullptr) return;
   std::vector<WantedFile> written = selection.files;
   std::erase_if(written, [&](const WantedFile& file) { return !in_place.contains(file.path); });
@@ -409,7 +467,7 @@ std::optional<wire::FetchChunks> JobFiles::sole_request(
     const std::vector<artifact::Entry>& wanted) const {
   transfer::Files verified;
   for (const WantedFile& file : select(wanted).files)
-    if (*file.listed->stored) verified.push_back(*file.listed);
+    if (*file.listed->stored && !is_above(file.path)) verified.push_back(*file.listed);
   return transfer::Download::sole_request(job_, verified);
 }
 

@@ -16,6 +16,7 @@
 
 #include "gpl/artifact/write_gate.h"
 #include "gpl/client/run_report.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
 
@@ -83,6 +84,9 @@ class JobMirror {
     return path.substr(0, slash == std::string::npos ? 0 : slash);
   }
 
+  std::string local_path(const wire::ResultFile& file) const {
+    return job_.sparing.parents.encloses ? enclosed_path(file.local_path()) : file.local_path();
+  }
   std::string in_target(const std::string& path) const { return job_.target + "/" + path; }
 
   std::optional<artifact::Entry> local_entry(const std::string& path) const {
@@ -112,7 +116,7 @@ class JobMirror {
     std::set<std::string> paths;
     std::map<TaskId, std::pair<Fence, bool>> newest;  // with whether it lists its own files
     for (const wire::ResultFile& file : files.listed()) {
-      paths.insert(file.local_path());
+      paths.insert(local_path(file));
       auto& known = newest[file.attempt.task];
       known = std::max(known, std::pair(file.attempt, !is_from_checkpoint(file)));
     }
@@ -136,7 +140,7 @@ class JobMirror {
     if (deleted.empty()) return;
     std::map<std::string, std::string> obstacles;  // with the name that each one blocks
     for (const wire::ResultFile& file : files.listed()) {
-      const std::string path = file.local_path();
+      const std::string path = local_path(file);
       for (std::string above = parent_of(path); !above.empty(); above = parent_of(above))
         if (deleted.contains(above)) obstacles[above] = above;
       for (auto below = deleted.lower_bound(path + "/");
@@ -185,8 +189,8 @@ class JobMirror {
       wanted.insert(std::move(entry.path));
     std::set<std::string> taken;
     files.keep_only([&](const wire::ResultFile& file) {
-      if (!wanted.contains(file.path)) return false;
-      const std::string path = file.local_path();
+      if (!wanted.contains(relative_path(file.path))) return false;
+      const std::string path = local_path(file);
       if (!taken.insert(path).second) {
         warn_once(
             "several tasks or nodes write the same path, and only one of them is followed. Add "
@@ -208,7 +212,7 @@ class JobMirror {
   /// Returns true if all files are on disk.
   bool download(JobFiles& files) {
     for (const wire::ResultFile& file : files.listed())
-      for (std::string path = file.local_path(); !path.empty() && !local_entry(path);
+      for (std::string path = local_path(file); !path.empty() && !local_entry(path);
            path = parent_of(path))
         created_.insert(path);
     const Status made = posix::make_folders(job_.target, 0777);
@@ -230,13 +234,15 @@ class JobMirror {
     for (const auto& [path, beside] : delivered.value().spared)
       problems[path] = spared_words(path, beside);
     for (const wire::ResultFile& file : files.listed()) {
-      const std::string path = file.local_path();
+      const std::string path = local_path(file);
       if (const auto problem = problems.find(path); problem != problems.end())
         postpone(copies_[path], problem->second);
       else
         copies_[path] = {file.attempt, version_of(file), !*file.stored, local_entry(path)};
     }
     for (const auto& spared : delivered.value().spared) copies_[spared.first].is_spared = true;
+    for (const artifact::Withheld& file : delivered.value().withheld)
+      if (file.cause != artifact::Withheld::Cause::git) created_.erase(file.entry.path);
     return delivered.value().failed.empty();
   }
 

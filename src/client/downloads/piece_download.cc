@@ -10,6 +10,7 @@
 #include <variant>
 
 #include "gpl/core/job.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
@@ -138,7 +139,7 @@ Status PieceDownload::bring_file(const WantedFile& file, const std::string& path
       return Error{put.error().code, "cannot be written: " + put.error().message};
     offset += got.value().data.size();
     here_bytes_ += got.value().data.size();
-    line_.show(file.listed->path, here_bytes_, all_bytes_);
+    line_.show(relative_path(file.listed->path), here_bytes_, all_bytes_);
   }
   if (was_changing_)
     if (const auto now = piece(file, 0); !now.ok() || !now.value().data.starts_with(first.data))

@@ -3,10 +3,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 
 #include "gpl/client/fetch.h"
 #include "gpl/client/run_report.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 
@@ -44,17 +46,20 @@ std::map<JobId, ReplacedFiles> find_replaced(const DownloadRecord& record,
   return by_job;
 }
 
-/// Removes and returns the files that can be downloaded again.
-ReplacedFiles take_still_stored(Session& session, JobId job, ReplacedFiles& files) {
+/// Removes and returns the files that can be downloaded again. Raises `level` to their highest.
+ReplacedFiles take_still_stored(Session& session, JobId job, ReplacedFiles& files,
+                                std::size_t& level) {
   ReplacedFiles found;
   const Result<JobFiles> listing = JobFiles::ask(session, {job, std::nullopt, false, true});
   if (!listing.ok()) return found;
   for (const wire::ResultFile& file : listing.value().listed()) {
-    const auto own = files.find(file.local_path());
+    const auto own = files.find(std::string(split_level(file.local_path()).rest));
     const std::optional<wire::StoredFile>& stored = *file.stored;
     if (own != files.end() && own->second.attempt == file.attempt &&
-        own->second.job_mtime_ns <= file.mtime_ns && (!stored || !stored->holders.empty()))
+        own->second.job_mtime_ns <= file.mtime_ns && (!stored || !stored->holders.empty())) {
       found.insert(files.extract(own));
+      level = std::max(level, split_level(file.path).level);
+    }
   }
   return found;
 }
@@ -85,10 +90,13 @@ Status prepare_replacement(Session& session, const DownloadRecord& record,
           ". To download an earlier job's files again, run: gpl get JOB '**' --into DIR";
       continue;
     }
-    if (const ReplacedFiles stored = take_still_stored(session, job, files); !stored.empty())
+    std::size_t level = 0;
+    const ReplacedFiles stored = take_still_stored(session, job, files, level);
+    const std::string pattern = level == 0 ? "**" : relative_path(stored_path(level, ""));
+    if (!stored.empty())
       notices[number] = start + format_replaced(stored) + " from " + name_of_job(job) +
                         ". To get that job's files back before they expire, run: " +
-                        shell_words({"gpl", "get", number, "**", "--into", "job-" + number}) +
+                        shell_words({"gpl", "get", number, pattern, "--into", "job-" + number}) +
                         (arrived.sparing.gate.has_task_directories ? "" : " --per-task");
     if (files.empty()) continue;
     const std::string suffix = sparing_of(job, {}).suffix;

@@ -5,13 +5,16 @@
 #include <algorithm>
 #include <array>
 #include <map>
+#include <set>
 #include <utility>
 #include <vector>
 
 #include "gpl/artifact/git_listing.h"
 #include "gpl/attempt/attachments.h"
 #include "gpl/attempt/temp_folder.h"
+#include "gpl/client/download_paths.h"
 #include "gpl/client/job_source.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
@@ -37,7 +40,8 @@ FilePairs changed_code(const std::vector<JobSource>& sources) {
   FilePairs pairs;
   for (std::size_t side = 0; side < 2; ++side)
     for (const wire::ResultFile& file : sources[side].files.listed())
-      if (*file.stored && is_job_code(sources[side], file.path)) pairs[file.path][side] = &file;
+      if (*file.stored && is_job_code(sources[side], file.path))
+        pairs[relative_path(file.path)][side] = &file;
   std::erase_if(pairs, [](const auto& each) {
     const auto [one, other] = each.second;
     return one != nullptr && other != nullptr && one->is_link == other->is_link &&
@@ -49,7 +53,7 @@ FilePairs changed_code(const std::vector<JobSource>& sources) {
 
 /// Whether the path is in a top-level directory with a name such as 07_lr=0.1.
 bool is_in_task_directory(const std::string& path) {
-  TextCursor cursor(path);
+  TextCursor cursor(split_level(path).rest);
   return !cursor.take_while(is_digit).empty() && cursor.take('_') &&
          cursor.take_while([](char c) { return c != '/'; }).find('=') != std::string_view::npos &&
          cursor.take('/');
@@ -161,6 +165,13 @@ Result<std::string> diff_sources(Session& session, JobId from, JobId to) {
       return std::move(done).error();
   Result<std::string> text = run_diff(directory, names[0], names[1]);
   if (!text.ok()) return text;
+  std::set<std::string> parents;
+  for (const auto& [path, pair] : pairs)
+    if (is_above(path)) parents.insert(stored_path(split_level(path).level, ""));
+  for (const std::string& parent : parents)
+    for (const std::string& name : names)
+      rewrite_path(text.value(), name + "/" + enclosed_path(parent) + "/",
+                   name + "/" + relative_path(parent) + "/");
   // Unlike git, diff shows neither modes nor new empty files.
   if (text.value().empty())
     for (const auto& [path, pair] : pairs) notes += "File " + printable(path) + " differs\n";

@@ -7,6 +7,7 @@
 
 #include "gpl/client/fetch.h"
 #include "gpl/client/job_choice.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 
 namespace gpl::client {
@@ -25,7 +26,7 @@ std::optional<JobDescription> describe_if_unsaved(Session& session, const wire::
     return std::nullopt;
   const Result<JobFiles> files = JobFiles::ask(session, {job.id, std::nullopt, false, true});
   const auto is_saved = [&](const artifact::Entry& file) {
-    return description->checkpoint->covers(file.path);
+    return description->checkpoint->covers(stored_path(file.path));
   };
   const auto is_unknown = [](const wire::MissingFiles& missing) {
     return missing.cause != wire::MissingFiles::Cause::interrupted;
@@ -40,7 +41,8 @@ std::optional<JobDescription> describe_if_unsaved(Session& session, const wire::
 
 Result<std::optional<ChosenJob>> find_producer(Session& session, const JobDescription& consumer,
                                                const DataWish& wish, const Voice& voice) {
-  const std::string path = std::filesystem::path(wish.path).lexically_normal();
+  const std::string path =
+      stored_path(std::filesystem::path(wish.path).lexically_normal().native());
   for (std::string selector = wish.job;;) {
     Result<ChosenJob> chosen = choose_job(session, selector, {});
     if (!chosen.ok() && chosen.error().code == Code::invalid)
@@ -58,7 +60,7 @@ Result<std::optional<ChosenJob>> find_producer(Session& session, const JobDescri
                 ", from which it started");
       selector = selector_of(*given);
     } else if (given == inputs.end() && consumer.checkpoint &&
-               consumer.checkpoint->folder == wish.name) {
+               consumer.checkpoint->folder == stored_path(wish.name)) {
       voice.say(problem + ", so the new job starts without one");
       return std::optional<ChosenJob>();
     } else {

@@ -11,6 +11,7 @@
 #include "gpl/artifact/file_hashes.h"
 #include "gpl/artifact/materialise.h"
 #include "gpl/artifact/write_gate.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/posix/file.h"
 
 namespace gpl::client {
@@ -58,7 +59,8 @@ Result<artifact::Delivered> deliver_kept_run(const KeptRun& run,
   std::vector<artifact::Entry> to_hash;
   std::vector<artifact::Entry> to_unpack;
   std::vector<artifact::Undelivered> failed;
-  for (const artifact::Entry& file : wanted) {
+  for (artifact::Entry file : wanted) {
+    file.path = stored_path(file.path);
     const auto recorded = run.manifest.find(file.path);
     struct stat status;
     if (run.checkpoint.find(file.path) != nullptr)
@@ -85,10 +87,13 @@ Result<artifact::Delivered> deliver_kept_run(const KeptRun& run,
     else
       intact.push_back(file);
   }
+  for (artifact::Undelivered& file : failed) file.entry.path = relative_path(file.entry.path);
+  const auto layout =
+      run.outcome.empty() ? artifact::SourceLayout::relative : artifact::SourceLayout::stored;
   Result<artifact::Delivered> delivered =
       intact.empty() ? artifact::Delivered()
                      : artifact::deliver_through_gate(run.files_path, intact, target,
-                                                      artifact::Handover::copy, sparing);
+                                                      artifact::Handover::copy, sparing, layout);
   if (!delivered.ok()) return delivered;
   Result<artifact::Delivered> unpacked = deliver_checkpoint(run, to_unpack, target, sparing);
   if (!unpacked.ok()) return unpacked;

@@ -4,6 +4,7 @@
 #include <filesystem>
 
 #include "gpl/client/job_choice.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 
 namespace gpl::client {
@@ -31,7 +32,7 @@ void read_job_environment(const Requirement& requirement, const RunRecord* recor
     if (to.has_all_packages) return;
     for (const auto& [name, build] : own.frameworks) to.packages[name] = build.version;
   } else if (*requirement.locked) {
-    to.environment = (*requirement.locked)->file;
+    to.environment = relative_path((*requirement.locked)->file);
     to.environment_digest = (*requirement.locked)->key;
   } else {
     to.environment = requirement.environment;
@@ -68,9 +69,10 @@ std::vector<DataOrigin> data_origins(const JobDescription& job) {
   }
   for (const JobInput& input : *job.spec.inputs)
     if (!is_value_input(job.spec, input))
-      origins.push_back({input.name, selector_of(input) + ":" + input.path});
+      origins.push_back({input.name, selector_of(input) + ":" + relative_path(input.path)});
   for (const WorkerData& data : worker_data_of(job.spec))
     origins.push_back({data.name, data.path, "", 0, true});
+  for (DataOrigin& origin : origins) origin.name = relative_path(origin.name);
   return origins;
 }
 

@@ -601,7 +601,7 @@ Results settle_files(Session& session, const RunReport& report, const Attachment
         sparing_for_out(report.job, std::to_string(report.job.value), attachment.taken_at,
                         attachment.follows_links,
                         attachment.is_own ? spec.outputs : std::vector<std::string>(),
-                        attachment.typed_outputs));
+                        attachment.typed_outputs, attachment.target_folder));
     for (const std::string& warning : made.value().take_warnings()) voice.complain(warning);
     if (attachment.only_looks) return brought;
     if (const Status reported = made.value().report_use(wire::FileUse::delivered); !reported.ok())

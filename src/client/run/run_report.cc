@@ -10,6 +10,9 @@
 
 #include "gpl/artifact/path_patterns.h"
 #include "gpl/artifact/unnamed_environments.h"
+#include "gpl/artifact/write_gate.h"
+#include "gpl/client/download_paths.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 
@@ -52,6 +55,60 @@ void wait_for_space(artifact::Delivered& delivered, const Bring& bring, const Vo
   }
 }
 
+/// Returns a directory for `--into` so deep that the patterns stay in a new one.
+std::string separate_target(const std::set<std::string>& patterns, const std::string& selector) {
+  std::size_t levels = 0;
+  for (const std::string& pattern : patterns) levels = std::max(levels, split_level(pattern).level);
+  std::string target = "job-" + selector;
+  for (; levels > 0; --levels) target += "/_";
+  return target;
+}
+
+/// Returns few patterns that cover the paths: their own, or their top directories, or their levels.
+std::set<std::string> covering_patterns(const std::set<std::string>& paths) {
+  std::set<std::string> files;
+  std::set<std::string> directories;
+  std::set<std::string> levels;
+  for (const std::string& path : paths) {
+    const auto [level, rest] = split_level(path);
+    std::string escaped;
+    for (const char c : rest) {
+      if (c == '*' || c == '?' || c == '[' || c == '\\') escaped += '\\';
+      escaped += c;
+    }
+    const std::string parents = relative_path(stored_path(level, "")) + "/";
+    files.insert(parents + escaped);
+    directories.insert(parents + escaped.substr(0, escaped.find('/')));
+    levels.insert(parents + "**");
+  }
+  return files.size() <= max_named ? files : directories.size() <= max_named ? directories : levels;
+}
+
+void report_withheld_above(const std::vector<artifact::Withheld>& files,
+                           const std::string& selector, const Voice& voice) {
+  using Cause = artifact::Withheld::Cause;
+  std::set<std::string> paths;
+  for (const artifact::Withheld& file : files)
+    if (file.cause != Cause::git) paths.insert(file.pattern);
+  if (paths.empty()) return;
+  const std::set<std::string> patterns = covering_patterns(paths);
+  // The advice must not change a repository, or write to places that it does not show.
+  artifact::WriteGate gate(".");
+  const bool is_in_place =
+      !patterns.begin()->ends_with("/**") &&
+      std::ranges::all_of(paths, [&](const std::string& path) { return gate.allows(path); });
+  std::vector<std::string> command = {"gpl", "get", selector};
+  command.insert(command.end(), patterns.begin(), patterns.end());
+  if (!is_in_place) command.insert(command.end(), {"--into", separate_target(patterns, selector)});
+  const bool all_exist = std::ranges::count(files, Cause::outside, &artifact::Withheld::cause) == 0;
+  voice.complain("left out " + printable(*paths.begin()) +
+                 (paths.size() > 1 ? " and " + counted(paths.size() - 1, "other file") : "") +
+                 (all_exist ? ", which would replace other content" : ", which would be written") +
+                 " outside the target directory. " +
+                 (is_in_place ? "To allow this" : "For a separate copy") +
+                 ", run: " + printable(shell_words(command)));
+}
+
 }  // namespace
 
 bool matches_any(const std::vector<std::string>& patterns, const std::string& path) {
@@ -64,6 +121,7 @@ Results bring_results(
     const Voice& voice, bool failed_to_start) {
   Results results;
   std::vector<artifact::Entry> wanted;
+  for (artifact::Entry& entry : made) entry.path = relative_path(entry.path);
   const artifact::UnnamedEnvironments environments(made, spec.outputs);
   results.environments = environments.roots();
   for (artifact::Entry& entry : made) {
@@ -76,7 +134,7 @@ Results bring_results(
       return matches_any({pattern}, entry.path);
     });
     if (!found && !failed_to_start && !(spec.calls && is_value_path(pattern)))
-      voice.say("--out '" + pattern + "' matches no new or changed file");
+      voice.say("--out '" + relative_path(pattern) + "' matches no new or changed file");
   }
   if (wanted.empty()) return results;
   Result<artifact::Delivered> delivered = bring(wanted);
@@ -96,7 +154,10 @@ Results bring_results(
   for (const auto& [path, beside] : delivered.value().spared)
     voice.complain(spared_words(path, beside));
   results.withheld = std::move(delivered.value().withheld);
-  for (const artifact::Withheld& file : results.withheld) results.kept.push_back(file.entry);
+  for (const artifact::Withheld& file : results.withheld) {
+    results.kept.push_back(file.entry);
+    if (file.cause != artifact::Withheld::Cause::git) results.complete = false;
+  }
   results.brought = std::move(delivered.value().done);
   return results;
 }
@@ -106,7 +167,7 @@ std::string count_kept(const std::vector<artifact::Entry>& files,
   if (staged == nullptr) return count(files.size(), "");
   const auto changed = static_cast<std::size_t>(
       std::count_if(files.begin(), files.end(), [&](const artifact::Entry& entry) {
-        return std::binary_search(staged->begin(), staged->end(), entry.path);
+        return std::binary_search(staged->begin(), staged->end(), stored_path(entry.path));
       }));
   const std::size_t fresh = files.size() - changed;
   if (changed == 0) return count(fresh, " new");
@@ -119,7 +180,7 @@ std::string name_some(const std::vector<artifact::Entry>& files) {
   const std::size_t named = std::min(files.size(), max_named);
   for (std::size_t i = 0; i < named; ++i) {
     if (i > 0) names += ", ";
-    names += files[i].path;
+    names += relative_path(files[i].path);
     if (files[i].type == artifact::EntryType::file) {
       names += " " + format_file_size(files[i].size_bytes);
     }
@@ -134,8 +195,11 @@ artifact::Sparing sparing_of(JobId job, Instant taken_at) {
 
 artifact::Sparing sparing_for_out(JobId job, const std::string& selector, Instant taken_at,
                                   bool follows_links, std::vector<std::string> own_patterns,
-                                  std::vector<std::string> typed_patterns) {
+                                  std::vector<std::string> typed_patterns,
+                                  const std::string& target) {
   artifact::Sparing sparing = sparing_of(job, taken_at);
+  if (std::ranges::any_of(own_patterns, is_above))
+    sparing.parents.project_levels = project_levels_above(target);
   sparing.links = {follows_links, std::move(own_patterns),
                    "run 'gpl get " + selector + " --follow-links'"};
   sparing.gate.typed_patterns = std::move(typed_patterns);
@@ -144,19 +208,22 @@ artifact::Sparing sparing_for_out(JobId job, const std::string& selector, Instan
 
 void report_withheld(const std::vector<artifact::Withheld>& files, const std::string& selector,
                      const Voice& voice, bool is_source) {
-  if (files.empty()) return;
+  report_withheld_above(files, selector, voice);
   std::set<std::string> paths;
-  for (const artifact::Withheld& file : files) paths.insert(file.pattern);
+  for (const artifact::Withheld& file : files)
+    if (file.cause == artifact::Withheld::Cause::git) paths.insert(file.pattern);
+  if (paths.empty()) return;
   std::set<std::string> patterns;
   for (const std::string& path : paths) {
     const bool is_abridged =
         paths.size() > max_named || path.find_first_of("*?[\\") != std::string::npos;
-    patterns.insert(is_abridged && matches_any({"**/.git"}, path) ? "**/.git" : "./" + path);
+    const std::string any_git = relative_path(stored_path(split_level(path).level, "**/.git"));
+    patterns.insert(is_abridged && matches_any({any_git}, path) ? any_git : pattern_argument(path));
   }
   std::vector<std::string> command = {"gpl", "get", selector};
   if (is_source) command.emplace_back("--source");
   command.insert(command.end(), patterns.begin(), patterns.end());
-  command.insert(command.end(), {"--into", "job-" + selector});
+  command.insert(command.end(), {"--into", separate_target(patterns, selector)});
   voice.complain("left out " + printable(*paths.begin()) +
                  (paths.size() > 1 ? " and " + counted(paths.size() - 1, "other path") : "") +
                  ", which would change a git repository or could make git run programs. For a "
@@ -171,7 +238,7 @@ void report_environments(const std::set<std::string>& roots, const std::string& 
   voice.say("the job built the environment " + printable(first) +
             (roots.size() > 1 ? " and " + counted(roots.size() - 1, "other environment") : "") +
             ". An environment is downloaded only if you name it: " +
-            printable(shell_words({"gpl", "get", selector, "./" + first})));
+            printable(shell_words({"gpl", "get", selector, pattern_argument(first)})));
 }
 
 std::string spared_words(const std::string& path, const std::string& beside) {

@@ -18,6 +18,7 @@
 #include "gpl/client/voice.h"
 #include "gpl/core/gpu_idle.h"
 #include "gpl/core/held_attempts.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/one_of.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/signal_numbers.h"
@@ -153,12 +154,14 @@ void add_description(const wire::JobSummary& summary, Lines& lines) {
     lines.add("nodes", std::to_string(gang.nodes) + upper_bound + " per task");
   }
   lines.add("requests", requirement_words(job.requirement));
-  lines.add("directory",
-            printable(job.spec.folder) +
-                (job.spec.staging == StagingMode::none ? " (in place, not copied)" : ""));
+  lines.add("directory", printable(job.spec.folder) +
+                             (job.spec.staging == StagingMode::none ? " (in place, not copied)"
+                              : *job.requirement.same_path          ? " (--same-path)"
+                                                                    : ""));
   for (const auto& [label, text] : format_provenance(summary)) lines.add(label.c_str(), text);
   std::vector<std::string> outputs = job.spec.outputs;
   if (job.spec.calls) std::erase_if(outputs, is_value_path);
+  for (std::string& pattern : outputs) pattern = relative_path(pattern);
   lines.add("out", printable(joined(outputs, ", ")));
   if (job.spec.time_limit) lines.add("time limit", format_duration(*job.spec.time_limit));
   if (const StopOptions* stop = job.spec.stop->get()) {
@@ -404,7 +407,8 @@ std::string job_text(const wire::JobSummary& job, Instant now, const wire::JobRe
     lines.add("advice", loss_advice(job.description->on_loss));
   if (!job.description && has_ended(job)) lines.add("missing", printable(job.why));
   if (job.description && job.description->checkpoint)
-    lines.add("checkpoint", printable(job.description->checkpoint->folder + ", " + job.checkpoint));
+    lines.add("checkpoint", printable(relative_path(job.description->checkpoint->folder) + ", " +
+                                      job.checkpoint));
   if (status_of(job).state == JobState::held)
     lines.add("held", "release it with 'gpl release " + std::to_string(job.id.value) + "'");
   if (job.client_gone && !has_ended(job))

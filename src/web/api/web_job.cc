@@ -4,6 +4,7 @@
 #include "gpl/client/job_words.h"
 #include "gpl/client/service_status.h"
 #include "gpl/core/bytes.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/posix/clock.h"
 #include "gpl/views/grid_json.h"
 #include "gpl/views/resources_json.h"
@@ -27,7 +28,7 @@ const char* web_job_kind(const JobShape& shape) {
 
 Json web_file_json(const wire::ResultFile& file) {
   return {{"task", array_task_of(file.task)},
-          {"path", file.path},
+          {"path", relative_path(file.path)},
           {"bytes", file.is_link ? Json() : Json(file.size_bytes)},
           {"modified_ms", or_null(file.mtime_ns / 1'000'000)},
           {"unavailable", *file.stored ? or_null(file.stored->value().unavailable) : Json()}};

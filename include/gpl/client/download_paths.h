@@ -1,0 +1,23 @@
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <vector>
+
+/// Relates the paths of a download to the project on the user's own disk.
+namespace gpl::client {
+
+/// How far the project's top lies above the directory.
+std::size_t project_levels_above(const std::string& directory);
+
+/// Returns typed patterns in the relative form. An absolute one inside the project is taken
+/// relative to the current directory.
+std::vector<std::string> normalize_typed_patterns(std::vector<std::string> patterns);
+
+/// Returns a job's path as an argument that `gpl get` cannot take for a job or an option.
+std::string pattern_argument(const std::string& path);
+
+/// Replaces each occurrence of `path`, which must not be empty, in the text of a peer or a tool.
+void rewrite_path(std::string& text, const std::string& path, const std::string& shown);
+
+}  // namespace gpl::client
