@@ -102,7 +102,7 @@ is false in a job file or in Python turns its default off. These defaults are sk
 - Those that a given option rules out, such as *environment* with *--image*, *label* with
   *--on*, *on* with *--local*, and *nodes* or *array* with *--tty*.
 - Those that need a missing option, such as *retry_on* without *retries*.
-- *stage* paths outside the current directory.
+- *stage* paths in another part of the project that do not exist.
 - In a local run, those for the queue, such as *retries*, *priority* and *checkpoint*.
 - For a batch script, *cpus*, *array*, *each_line*, *grid*, *grid_file*,
   *nodes*, *no_stage* and *tty*.

@@ -76,7 +76,7 @@ above, so pass *--as-it-was* to change an option but not the code.
 
 With the original files, only the paths that you name are uploaded. They are relative to the
 current directory. A new PYTHONPATH is passed as text, without copies of its directories.
-*--no-stage*, and an *--environment* with a lock file or editable installs, need the current
+*--no-stage*, *--no-project-files*, and an *--environment* with a lock file or editable installs, need the current
 files. Any change to a job with its original files needs a peer of *gpl* 0.3.0.
 
 *--nodes* applies to each task of an array. A batch script keeps its nodes, and

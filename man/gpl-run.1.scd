@@ -12,7 +12,7 @@ gpl-run - run a command as a job and wait for it
 
 # DESCRIPTION
 
-*gpl run* copies the current directory, runs _COMMAND_ in the copy, and streams its
+*gpl run* copies the current directory and its project, runs _COMMAND_ in the copy, and streams its
 output. When the command ends, *gpl run* downloads the files selected by *--out* and exits
 with the command's exit code.
 
@@ -292,8 +292,11 @@ These options need a cluster. See *gpl-launcher*(5).
 
 ## Files
 
+The paths of *--out*, *--stage*, *--checkpoint* and a lock file, and the _NAME_ of *--data*, may
+start with ../ or be absolute paths inside the project.
+
 *--out* _PATTERN_
-	Download matching new and changed files to the current directory when the job ends,
+	Download matching new and changed files when the job ends,
 	even if it fails. May be repeated. See OUTPUT FILES.
 
 *--stage* _PATH_
@@ -339,11 +342,17 @@ These options need a cluster. See *gpl-launcher*(5).
 	With *--allow-pending*, they wait for a new machine or a pool's worker instead.
 
 *--checkpoint* _DIR_
-	Preserve the job's subdirectory _DIR_ across attempts and machines. Needs a cluster.
+	Preserve the job's directory _DIR_ across attempts and machines. Needs a cluster.
 	See CHECKPOINTS.
 
 *--checkpoint-every* _DUR_
 	Save the checkpoint at this interval while the job runs. Default: 5m.
+
+*--same-path*
+	Mount the job's copy of the project at the path that it has here. See ABSOLUTE PATHS.
+
+*--no-project-files*
+	From a subdirectory, do not stage the project's other files. See STAGING.
 
 *--no-git*
 	Do not give the job any git metadata. See GIT.
@@ -754,7 +763,7 @@ relocated. Activation may take 30 seconds and set 128 KiB of variables. The acti
 tables and scripts of a pixi manifest may have 16 KiB.
 
 Editable installs are uploaded with their source, subject to its ignore rules. Those
-inside the current directory are imported from the job's copy of it (*GPL_FOLDER*).
+inside the project are imported from the job's copy. *GPL_FOLDER* is the job's directory.
 
 A machine cannot run the job if the environment is built for another architecture, if its
 wheels need a newer C library, or if the matching Python is missing. The job is rejected,
@@ -790,7 +799,8 @@ With *--environment* _uv.lock_ or _pixi.lock_, each machine builds the environme
 *uv sync --frozen* or *pixi install --frozen*, in the owner's job cache (see *gpl-data*(1)). The tool
 must be on the job's PATH, or in _~/.local/bin_, _~/.pixi/bin_ or _~/.cargo/bin_. On a machine that
 lacks the tool or the job's *--worker-data*, the build fails at once and the job goes to another
-machine. It fails if none is left. The lock file and its local packages must be in or below the current directory.
+machine. It fails if none is left. The lock file and its local packages must be inside the project.
+In a member of a uv workspace, that member is installed.
 The lock file may have 64 MiB. It is used as it is, even if the manifest has changed.
 
 Up to 64 names after a colon select uv's extras and groups. For pixi, one name selects the environment.
@@ -816,7 +826,8 @@ except in an array. A build that is lost with its worker gets three attempts. If
 service needs the old replica's GPU, that replica stops before the build. To avoid the pause, first
 run any job with the new lock file on that machine.
 
-*gpl* uses a lock file of the current directory by itself in two cases:
+*gpl* uses the project's _uv.lock_ or _pixi.lock_ by itself in
+two cases:
 
 - No machine can run the job's own environment, because of its platform, C library or Python
   version. The environment must be the project's, or have only packages of _uv.lock_.
@@ -865,7 +876,7 @@ is *.gpl/image.sif* in the job's directory.
 
 - The command replaces the image's entry point. Your Python environment is not sent, and
   *PYTHONNOUSERSITE* is 1.
-- The job's directory, its *TMPDIR* and the home directory of the worker's account are
+- The job's copy, its *TMPDIR* and the home directory of the worker's account are
   mounted at their usual paths. apptainer also shares _/tmp_, and its images are
   read-only.
 - The job has its usual variables, but *PATH*, *LANG* and *LD_LIBRARY_PATH* are the
@@ -940,12 +951,17 @@ machine that also has other cards, name their kind with *--gpu*.
 
 # STAGING
 
-Staging copies the current directory for the job. The copy is taken when *gpl run* starts,
+A job runs in a copy of its _project_: the git work tree, else the directory of the project
+file (see *gpl-job*(5)), else the current directory. A home directory or _/_ is never the
+project of its subdirectories. The job starts in the copy of the current directory, called
+the _job's directory_. The project keeps its name, and its parents are empty.
+
+The copy is taken when *gpl run* starts,
 so later edits do not affect the job. On a file system with reflinks, such as Btrfs or
 XFS, the copy shares blocks with the original. On a terminal, a slow upload shows its
 size, rate and remaining time.
 
-These rules select the files:
+These rules select the files of the current directory:
 
 - In a git work tree, *gpl* stages the files listed by *git
   ls-files -co --exclude-standard*. These are all tracked files as they are on disk, and
@@ -956,18 +972,35 @@ These rules select the files:
   apply, with a notice, if git is not installed or rejects the directory, for example
   because of its owner or a damaged index.
 - _.gplignore_ files use the format of *gitignore*(5) and override git's rules. They can
-  exclude tracked files, and their *!* patterns can include ignored files.
+  exclude tracked files, and their *!* patterns can include ignored files. Those of parent
+  directories apply up to the project's top.
 - Empty directories are staged. _.git_ is not; see GIT.
 - In the home directory and in _/_, only the paths given to *--stage* are staged, and
   *gpl* prints a notice.
 - Sockets, FIFOs, devices and unreadable files are skipped with a warning.
 
-*--stage* _PATH_ overrides the ignore rules, and *--stage .* stages everything. _PATH_
-must be inside the current directory. If the other files exceed the default staging limit
+From the rest of the project, a job gets:
+
+- The tracked files and empty directories, or without git the files that no rule ignores.
+  A directory that an earlier job got empty keeps existing, without its untracked files.
+  Files with a git filter other than lfs or nbstripout are left out, because git may have
+  decrypted them. Above the limit in *gpl*(1), or with *--no-project-files*, it gets only
+  what git needs: the modified files, _.gitmodules_, and the parents' _.gitignore_ and
+  _.gitattributes_.
+- Editable installs, PYTHONPATH directories and a lock file's local packages, with their
+  untracked files.
+- Existing directories that *--out* or *--checkpoint* names, without further content.
+
+The first job from a directory names the ignored and untracked paths that are not sent,
+except caches and environments. So does the first job after that list changes.
+
+*--stage* _PATH_ overrides these rules, and *--stage .* stages the whole current directory.
+If its other files exceed the default staging limit
 (see LIMITS in *gpl*(1)), *gpl run* lists the largest directories and exits with 125.
 
 A symbolic link that is given to *--stage* and points outside the directory is replaced by
-a copy of its target. If _PATH_ lies behind such a link, only that part is copied. Other links are staged as links, with a warning if the target is
+a copy of its target, and so are the links that lead out of that target.
+If _PATH_ lies behind such a link, only that part is copied. Other links are staged as links, with a warning if the target is
 outside the copy or is excluded.
 
 An interrupted transfer resumes, and workers that need the same files download from each
@@ -988,12 +1021,26 @@ directory, for example through *--data*, they print the relative path.
 
 A worker mounts a copy of more than 200 files or 8 MiB as an overlay, if the system allows
 it, so that only modified files are copied. *overlay = false* in *gpl.toml*(5) disables
-this. An overlay has two visible effects:
+this. The project's other files normally do not count. An overlay has two visible effects:
 
 - *rename*(2) of a staged directory fails with EXDEV. *mv*(1) handles this.
 - If the worker is not root, the job runs in a user namespace. It keeps its user and its
   group permissions, but other users' files appear to belong to nobody, and set-user-ID
   programs such as sudo gain no privileges.
+
+# ABSOLUTE PATHS
+
+An absolute path refers to the worker's disk, and files there are not output files.
+*--same-path* mounts the copy at the project's original path, for this job only. The mount
+hides what the worker has there, except the job's environment and *--worker-data*. The job
+needs *--image*, or a Linux worker that is root or has user namespaces, with the effects
+described above. No option may then name a place in the job above the project. The project
+cannot be a home directory, and Python calls get no warm interpreter.
+
+Without the option, *gpl* searches the arguments, variables, links and staged files for the
+project's path. If it occurs, the worker mounts the copy provided that nothing is at that path,
+and that the worker is root or the job has an overlay or an image. An isolated job needs an
+image for this. Otherwise, and for Python calls, a warning names what contains the path.
 
 # GIT
 
@@ -1002,8 +1049,8 @@ In the copy of a work tree, *git rev-parse*, *describe*, *status*, *log -1*, *di
 show the job's own edits. GPL_GIT_COMMIT is the commit at
 HEAD. GPL_GIT_DIRTY is 1 if a tracked file was modified, and 0 otherwise.
 
-For this the job gets a minimal _.git_ directory, which never counts as output. It
-contains:
+For this the job gets a minimal _.git_ directory at the top of the work tree. It never counts
+as output, and contains:
 
 - the names of all tracked files;
 - the commits back to the nearest tag and to the upstream branch, without their files;
@@ -1020,16 +1067,8 @@ If the job edits a file whose committed content is absent, *diff* reports it as 
 if it deletes one, *diff* fails. The content of unmodified files is left out while a
 _.gplignore_ withholds a modified one. Tracked files that were not staged count as unmodified.
 
-If the job is submitted from a subdirectory of the work tree, git sees a second copy of the job's
-tracked files, which follows the job's edits, and placeholders for untracked ones. A wrapper on PATH,
-_.git/mirror/bin/git_, makes paths relative to the current directory. Without it, as in a container or
-after the job resets PATH, git reads and prints paths from the top level, and warns when it compares
-files by path. *apply* reads a patch's paths from the current directory. No other command can change the
-job's files: *apply --index*, *clean*, *mv* and *rm* are refused, and
-*checkout*, *restore*, *reset* and *stash* say that they changed nothing. The copy also has the
-_.gitignore_ files above the subdirectory, _.gitmodules_ if it contains a submodule, and the modified tracked files outside it. Below a
-_.gplignore_, the content of those modified files and of deleted files is not uploaded, and *diff*
-fails.
+A job from a subdirectory has _.git/mirror/bin/git_, the wrapper of gpl 0.3.0, only if its
+command or a staged file mentions mirror/bin. It runs git unchanged.
 
 Each submodule gets its own minimal _.git_. Filters configured by the repository are not
 run, so a file that needs one may appear modified.
@@ -1045,6 +1084,10 @@ machines. An empty _DIR_ never replaces a checkpoint.
 The next attempt (*--retries*, *--on-loss*) finds the checkpoint in _DIR_ on any
 machine, and so does *gpl rerun --resume*. *gpl get* downloads it. *gpl status* _JOB_ shows
 when and where it was saved, or why saving failed.
+
+A resumed job has the same absolute path as before on the same machine. On another one, it
+has that path if the worker can mount the copy; see ABSOLUTE PATHS. Otherwise *gpl* warns if
+the checkpoint contains the old path. To avoid this, use *--same-path* from the first run.
 
 *--data* _JOB_:_DIR_ passes it to another job. If _JOB_ failed before it saved, the new job
 gets the checkpoint from which _JOB_ started. If there was none, a job with *--checkpoint*
@@ -1083,12 +1126,12 @@ directory.
 
 # OUTPUT FILES
 
-The output files of a job are the files and symbolic links in its directory that were
+The output files of a job are the files and symbolic links anywhere in its copy that were
 created or changed after the command started. Changes are detected by ctime, so a change
 that preserves the size and modification time is also found. Directories themselves,
 sockets, FIFOs and Python's \_\_pycache\_\_ directories are not included.
 
-A symbolic link whose target is an absolute path inside the job's directory is saved as a
+A symbolic link whose target is an absolute path inside the job's copy is saved as a
 relative link, so that it works after a download. The same applies to checkpoints.
 
 A file or directory whose relative path is longer than 4,095 bytes cannot be saved. *gpl*
@@ -1098,9 +1141,10 @@ The _PATTERN_ of *--out* is a shell glob, relative to the job's directory. \* an
 characters within a name, [a-z] matches one of a set, and \*\*/ matches any number of
 directories. For example, \*.png matches only at the top level, and \*\*/\*.png matches at
 every level. A pattern that matches a directory selects everything below it, and a single
-dot selects everything. A pattern without a match causes a warning, not a failure.
+dot selects the job's directory. A pattern without a match causes a warning, not a failure.
+For paths with ../, see PARENT DIRECTORIES in *gpl-get*(1).
 
-Each download atomically replaces the file of the same name in the current directory, with
+Each download atomically replaces the local file of the same relative path, with
 three exceptions that are all reported:
 
 - Changes to an existing git repository, and files that make git run programs, are left out
@@ -1326,7 +1370,7 @@ and *nearest*. For *reason*, see *gpl-explain*(1).
 
 Each element of *peers* has *peer*, *fits* (yes, soon or no), *report_age_ms*,
 *free_by_ms*, *reasons* and *placement*. Each reason has a stable *code*, such as
-framework_missing, framework_version or gpu_held, and *subject*, *asked*, *has*, *free*,
+framework_missing, framework_version, same_path or gpu_held, and *subject*, *asked*, *has*, *free*,
 *holder* and *text*. Unknown values are null.
 
 ## With --dry-run

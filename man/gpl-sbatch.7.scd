@@ -22,7 +22,7 @@ those of *gpl-run*(1), and override the #SBATCH lines.
 Arguments after _SCRIPT_ go to the script, unless the first is a long option of *gpl*. To
 pass such an option to the script, put *--* in front of it.
 
-Like any job, the script runs in a private copy of the current directory. All its output
+Like any job, the script runs in a private copy of the project. All its output
 files are selected, as with *--out .*, unless you pass your own *--out*. *gpl run*
 downloads them. After *gpl submit*, use *gpl get* or *gpl attach*. A job does not see the
 files of the jobs that it depends on, unless you pass *--data* _JOB_:_PATH_. On a shared

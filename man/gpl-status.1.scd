@@ -356,7 +356,7 @@ has the list *jobs*. Otherwise it has these keys:
 	_JOB_, and covers the last 64 attempts.
 
 With _JOB_, a job also has *asked* (as in *gpl run --explain*), *folder*, *no_stage*,
-*stage*, *out*, *stdin*, *env* (names only), *secrets* (names only), *time_limit_ms*,
+*same_path*, *stage*, *out*, *stdin*, *env* (names only), *secrets* (names only), *time_limit_ms*,
 *gpu_idle_limit_ms*, *grace_ms*, *signal* (a number), *signal_lead_ms* (each null unless given), *checkpoint*, *retries*, *on_loss* ("replace" for the default of a service),
 *priority*, *notify* (the command, or null), *notifies* (the job that a notification is
 about, or null), *services* (the names given to

@@ -457,12 +457,25 @@ Files staged by default
 	1 GiB, not counting holes in sparse files, and 100,000 files. Paths given to *--stage*
 	or *--data* do not count.
 
+Files of the project outside the current directory
+	5,000 files and 100 MiB; see STAGING in *gpl-run*(1).
+
+Search for absolute paths
+	The first and last 16 MiB of a file, and 256 MiB in all. Files over 1 MiB are skipped
+	after 128 MiB. Up to 8 MiB is unpacked from each of 64 new gzip or zstd files, and 4 more that are named
+	_\*gz_ or _\*.zst_. In a checkpoint,
+	10,000 files and 1 GiB, without unpacking.
+
+Reserved names
+	_.gpl-parent-N_ and _.gpl-former-path_ in the current directory are not staged. An output
+	file or directory named _.gpl-parent-N_ gets a random suffix.
+
 Files uploaded for a cluster job
 	4,000,000 files and directories. Their listing may take 512 MiB, which also limits
 	their total size to 64 TiB.
 
 Directory depth of staged files
-	1,000 levels.
+	1,000 levels. A current directory more than 255 levels deep is staged without its project.
 
 Path of an output file
 	4,095 bytes, which allows at most 2,048 levels. Longer paths are reported and not saved.
@@ -586,6 +599,11 @@ finds nothing if a security policy forbids that call. It also counts a handler w
 another platform overrides it. A program that the system cannot execute is then passed to
 _/bin/sh_, as by execvp(3).
 
+## NFS
+
+If the state directory is on NFS, each attempt has a new path. A job with *--checkpoint*
+then resumes as on another machine; see CHECKPOINTS in *gpl-run*(1).
+
 ## macOS
 
 - Time limits count the time that the Mac sleeps.
@@ -646,6 +664,9 @@ Logs
 Inputs
 	Every task gets a new copy, without overlays or reuse, so large inputs cost more time and
 	space.
+
+Absolute paths
+	A worker cannot mount a job's copy, so *--same-path* needs a Linux worker.
 
 Checkpoints
 	gpl recognizes an interrupted save only by file times, and only after SIGKILL. Part of

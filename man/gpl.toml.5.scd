@@ -26,6 +26,10 @@ line and the closest known key. For size limits, see LIMITS in *gpl*(1).
 	The default of *--notify* for *gpl run*, *gpl submit* and *gpl serve*. It does not apply
 	to function calls or to runs without a cluster. Default: none.
 
+*same_path* = *true*|*false*, *no_project_files* = *true*|*false*
+	The defaults of *--same-path* and *--no-project-files*, except in a home or root
+	directory. *--no-default* turns them off. Default: false.
+
 *forward_env* = [_GLOB_, ...]
 	Variables to copy from the submitter's environment to every job. \* matches any
 	characters, ? matches one, and a glob must match the whole name. SLURM\_\*, OMPI\_\*

@@ -30,7 +30,7 @@ if __name__ == "__main__":
 The package supports Python 3.8 to 3.15. Install it with pip or *gpl-python*(1).
 
 Each call of a function is a job, and is recorded in the cluster's log before it runs. It gets a
-copy of the current directory as it was at the time of the call. If the script is outside
+copy of the current directory and its project at the time of the call. If the script is outside
 the current directory, the script's directory is copied instead. The call uses the calling
 interpreter's environment, or the worker's Python if the caller is the system Python.
 Anything the function prints goes to the caller's standard error.

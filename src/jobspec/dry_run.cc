@@ -6,6 +6,7 @@
 #include "gpl/cli/output.h"
 #include "gpl/client/callers_python.h"
 #include "gpl/client/job_grid.h"
+#include "gpl/client/project_layout.h"
 #include "gpl/client/text_table.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/jobspec/project_defaults.h"
@@ -259,6 +260,8 @@ Result<std::string> dry_run_text(client::Session* session, std::span<const cli::
     return travel_text(made.value().job(), made.value().selection(), made.value().python_entries(),
                        origins, skipped, tasks.value(), as_json);
   }
+  if (Status chosen = client::choose_layout(request, nullptr, voice); !chosen.ok())
+    return chosen.error();
   Result<artifact::Selection> selection = client::select_for_job(request, voice);
   if (!selection.ok()) return selection.error();
   for (const client::DataWish& wish : request.data)

@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "gpl/cli/session.h"
+#include "gpl/client/project_layout.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "jobspec/option_values.h"
 
@@ -519,7 +521,9 @@ constexpr JobOption declared_options[] = {
      Type::text,
      in_run | in_functions | in_file,
      Requires::nothing,
-     [](Text text, JobRequest& to) { return append<std::string>(text, to.job.spec.outputs); }},
+     [](Text text, JobRequest& to) {
+       return append<std::string>(client::job_path_of(text), to.job.spec.outputs);
+     }},
     {{"out", Kind::list, "PATTERN", files_group,
       "files that 'gpl attach' downloads, as a glob (repeatable). They get a second copy. 'gpl "
       "get' can download any output file",
@@ -528,14 +532,14 @@ constexpr JobOption declared_options[] = {
      in_submit | in_serve | in_dev | in_file,
      Requires::nothing},
     {{"stage", Kind::list, "PATH", files_group,
-      "also upload PATH, an ignored file or directory inside this directory (repeatable)"},
+      "also upload PATH, an ignored file or directory, or one above this directory (repeatable)"},
      Type::path,
      everywhere,
      Requires::nothing,
      [](Text text, JobRequest& to) { return append<std::string>(text, to.job.spec.stage); }},
     {{"data", Kind::list, "PATH[=NAME]", files_group,
       "copy any local file or directory into the job's directory as NAME (default: its base name; "
-      "repeatable). Unlike --stage, PATH can be outside this directory, and 'gpl data' manages its "
+      "repeatable). Unlike --stage, PATH can be anywhere, and 'gpl data' manages its "
       "cached copy. Write JOB[.N]:PATH to use an output file or directory of another job. This "
       "implies "
       "--after JOB, and the worker fetches the files",
@@ -555,13 +559,15 @@ constexpr JobOption declared_options[] = {
        return append<WorkerData>(parse_worker_data(text), data ? *data : data.emplace());
      }},
     {{"checkpoint", Kind::value, "DIR", files_group,
-      "back up the job's subdirectory DIR to a second machine, and restore it when the job is "
+      "back up the job's directory DIR to a second machine, and restore it when the job is "
       "retried or restarted"},
      Type::text,
      everywhere | for_queue,
      Requires::cluster,
      [](Text text, JobRequest& to) {
-       return assign(plain_path(text), to.job.checkpoint.emplace().folder);
+       const std::string path = plain_path(client::job_path_of(text));
+       return assign(split_level(path).rest.empty() ? text : path,
+                     to.job.checkpoint.emplace().folder);
      },
      {JobTrait::checkpoint}},
     {{"checkpoint-every", Kind::value, "DUR", files_group,
@@ -573,6 +579,18 @@ constexpr JobOption declared_options[] = {
        return store(parse_duration(text), to.job.checkpoint->every);
      },
      {JobTrait::checkpoint}},
+    {{"same-path", Kind::flag, "", files_group,
+      "mount the job's copy of the project at the path that it has here, so that absolute paths "
+      "work"},
+     Type::flag,
+     everywhere,
+     Requires::nothing},
+    {{"no-project-files", Kind::flag, "", files_group,
+      "from a subdirectory, do not upload the project's other files"},
+     Type::flag,
+     everywhere,
+     Requires::nothing,
+     [](Text, JobRequest& to) { return assign(true, *to.job.spec.omits_project_files); }},
     {{"no-git", Kind::flag, "", files_group,
       "omit the minimal .git directory that lets the job run git status, describe and rev-parse"},
      Type::flag,
@@ -584,7 +602,10 @@ constexpr JobOption declared_options[] = {
      Type::flag,
      everywhere,
      Requires::nothing,
-     [](Text, JobRequest& to) { return assign(StagingMode::none, to.job.spec.staging); }},
+     [](Text, JobRequest& to) {
+       *to.job.spec.layout = {};
+       return assign(StagingMode::none, to.job.spec.staging);
+     }},
     {{"local", Kind::flag, "", "General:", "make a local run: run here, bypassing any cluster"},
      Type::flag,
      in_run | in_functions,

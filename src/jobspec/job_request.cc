@@ -16,6 +16,7 @@
 #include "gpl/cli/user_files.h"
 #include "gpl/client/callers_python.h"
 #include "gpl/client/local_terminal.h"
+#include "gpl/client/project_layout.h"
 #include "gpl/core/job_kind.h"
 #include "gpl/core/text.h"
 #include "gpl/jobspec/batch_sizing.h"
@@ -180,7 +181,7 @@ Result<JobRequest> read_options(const cli::ParsedOptions& given, std::string& fa
   std::set<std::string> names;
   for (const client::DataWish& wish : asked.data)
     if (!names.insert(wish.name).second)
-      return Error{Code::invalid, "--data: two paths have the name '" + wish.name +
+      return Error{Code::invalid, "--data: two paths have the name '" + relative_path(wish.name) +
                                       "'. Rename one with PATH=NAME"};
   for (const WorkerData& data : worker_data_of(job.spec))
     if (!data.name.empty() && !names.insert(data.name).second)
@@ -194,6 +195,7 @@ Result<JobRequest> read_options(const cli::ParsedOptions& given, std::string& fa
   Result<Requirement> wanted = parse_requirement(requirement_text(options));
   if (!wanted.ok()) return std::move(wanted).error();
   job.requirement = std::move(wanted).value();
+  job.requirement.same_path = options.has("same-path") && job.spec.staging == StagingMode::copy;
   for (const std::string& name : options.all("integration"))
     if (Status added = add_integration(name, job); !added.ok()) return added.error();
   if (Status image = read_image(options, asked); !image.ok()) return image.error();
@@ -355,6 +357,7 @@ Result<client::SubmissionRequest> submission_of(const JobRequest& asked,
   request.typed_outputs = asked.options.all("out");
   for (const OptionOrigin& each : asked.origins)
     if (each.is_default && each.option == "out") std::erase(request.typed_outputs, each.value);
+  for (std::string& pattern : request.typed_outputs) pattern = client::job_path_of(pattern);
   if (!asked.options.has("no-git")) request.git_folder = folders.state + "/git";
   return request;
 }

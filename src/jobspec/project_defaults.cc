@@ -23,7 +23,7 @@ using OptionRule = std::pair<std::string_view, std::string_view>;
 /// A given option on one side turns off the defaults on the other side.
 constexpr OptionRule exclusive_options[] = {
     {"image", "environment framework integration"},
-    {"no-stage", "stage checkpoint"},
+    {"no-stage", "stage checkpoint same-path no-project-files"},
     {"on", "exclude label"},
     {"local", "peers on exclude label"},
     {"nodes", "array each-line grid grid-file max-failures stdin tty"},
@@ -119,12 +119,24 @@ bool is_contradicted(const std::string& name, const cli::ParsedOptions& given) {
   });
 }
 
-/// A job from a subdirectory contains only that subdirectory.
-bool is_staged_elsewhere(const ProjectSetting& setting, const std::string& root) {
+/// A missing path in another part of the project does not stop a job.
+bool is_missing_elsewhere(const ProjectSetting& setting, const std::string& root) {
   if (setting.name() != "stage") return false;
   const std::string path = std::filesystem::path(setting.value).lexically_normal().string() + "/";
-  return path.starts_with(root + "/") &&
+  return path.starts_with(root + "/") && ::access(setting.value.c_str(), F_OK) != 0 &&
          !path.starts_with(cli::current_folder().value_or("") + "/");
+}
+
+/// Whoever reads gpl.toml for the job reports its errors.
+void add_user_defaults(std::vector<ProjectSetting>& settings) {
+  const config::Configuration user =
+      cli::own_configuration(cli::own_folders().value_or({})).value_or({});
+  for (const JobOption& option : job_options)
+    if (((option.row.name == "same-path" && user.same_path) ||
+         (option.row.name == "no-project-files" && user.omits_project_files)) &&
+        std::ranges::count(settings, &option, &ProjectSetting::option) == 0 &&
+        !client::is_home_or_root("."))
+      settings.push_back({&option, "", "gpl.toml"});
 }
 
 void drop_orphaned_defaults(std::vector<ProjectSetting>& settings,
@@ -196,6 +208,7 @@ Result<ProjectDefaults> ProjectDefaults::select(std::span<const cli::OptionRow> 
   Result<Project> project = read_project();
   if (!project.ok()) return project.error();
   std::vector<ProjectSetting>& settings = project.value().settings;
+  add_user_defaults(settings);
   if (settings.empty()) return defaults;
   if (Status known = check_disabled_names(disabled); !known.ok()) return known.error();
   const bool wants_no_gpu = given.last("gpus") == "0" || is_off("gpus");
@@ -203,7 +216,7 @@ Result<ProjectDefaults> ProjectDefaults::select(std::span<const cli::OptionRow> 
     const std::string name = setting.name();
     return !takes_default(table, name) || is_off(name) ||
            (wants_no_gpu && is_name_in(gpu_option_names, name)) || is_replaced(setting, given) ||
-           is_contradicted(name, given) || is_staged_elsewhere(setting, project.value().root);
+           is_contradicted(name, given) || is_missing_elsewhere(setting, project.value().root);
   });
   drop_orphaned_defaults(settings, given);
   if (Status trusted = require_trust(project.value()); !trusted.ok()) return trusted.error();

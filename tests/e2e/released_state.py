@@ -140,7 +140,7 @@ def populate(place, with_snapshot=False):
     gate.touch()
     eventually(lambda: journal.read_bytes() != before, 30, "that the keeper records the outcome")
     if succeed(place, "--version") != "gpl 0.1.0\n":
-        [late] = worker.state().glob("attempts/*/work/late.txt")
+        [late] = worker.state().glob("attempts/*/work/**/late.txt")
         eventually(late.parent.with_name("synced").exists, 30, "that the keeper syncs the output files")
     end_keeper(worker, signal.SIGKILL)
     eventually(lambda: not alive(), 30, "that the guards end the jobs")

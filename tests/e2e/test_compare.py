@@ -94,7 +94,7 @@ def test_local_runs_are_compared_without_a_cluster(run):
 
 @pytest.mark.parametrize("arguments, message", [
     ([], "missing JOB"), (["1", "--json", "--csv"], "exclude"), (["1", "--limit", "0"], "positive"),
-    (["1", "--metrics", "../m"], "inside"), (["1", "2", "--diff", "--csv"], "no table")])
+    (["1", "--metrics", "a/../../m"], "inside"), (["1", "2", "--diff", "--csv"], "no table")])
 def test_usage_errors(run, arguments, message):
     done = run("compare", *arguments, text=True)
     assert done.returncode == 2 and message in done.stderr

@@ -70,7 +70,7 @@ def test_the_copy_replaces_an_edit_that_a_power_cut_has_emptied(gpl, tmp_path):
         disk.cut(KEEP_JOURNAL)
         worker.lose()
         disk.restore()
-        next(worker.state().glob("attempts/*/work/train.py")).write_text("")
+        next(worker.state().glob("attempts/*/work/**/train.py")).write_text("")
         worker.boot()
         home("wait", "dev")
         assert "may be incomplete" in refused(home.place, "get", "dev")

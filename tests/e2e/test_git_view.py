@@ -55,9 +55,9 @@ def test_a_job_in_a_subdirectory_sees_its_own_edits(run, peer, project, where):
         seen.append(ok(run, "run", *where, "--", "sh", "-ec", script, cwd=run.work / "d"))
         assert seen[-1] == run.bash(f"cd d; {script}", check=True, text=True).stdout.strip()
     assert ["dirty" in text for text in seen] == [False, True, True, True, True]
-    for command in ("checkout e/f", "rm g", "clean -fd"):
-        done = run("run", *where, "--", "git", *command.split(), cwd=run.work / "d")
-        assert done.returncode == 1 and b"git did not change the job's files" in done.stderr
+    script = f"git checkout -q e/f; git rm -q g; git clean -qfd; ls; {view}"
+    in_job = ok(run, "run", *where, "--stage", ".", "--", "sh", "-ec", script, cwd=run.work / "d")
+    assert in_job == run.bash(f"cd d; {script}", check=True, text=True).stdout.strip()
 
 
 @pytest.mark.parametrize("where", [[], ["--local"]])
@@ -72,7 +72,7 @@ def test_paths_in_a_subdirectory_are_relative_to_it(run, peer, project, where):
         git show HEAD:./g; git submodule status; git -C lib ls-files; git grep edit; git diff --no-index new a
         git add new; git diff --cached --output=patch; cat patch; git init -q own; touch own/x; git -C own status -s"""
     done = run("run", *where, "--", "sh", "-c", "echo edit > g; /usr/bin/git diff -- g", cwd=run.work / "d")
-    assert b"reads paths from the top" in done.stderr
+    assert b"+edit" in done.stdout
     in_job = ok(run, "run", *where, "--", "sh", "-c", script, cwd=run.work / "d")
     assert in_job == run.bash(f"cd d; {script}", check=True, text=True).stdout.strip()
 

@@ -100,7 +100,9 @@ def test_git_in_the_copy(either):
         here = run.bash(asked, check=True).stdout.decode()
         assert said(run, "run", "--", "sh", "-ec", asked) == here, change
         assert said(run, "run", "--", "printenv", "GPL_GIT_COMMIT", "GPL_GIT_DIRTY") == f"{here[:41]}{dirty}\n"
-        assert said(run, "run", "--", "sh", "-ec", QUESTIONS, cwd=run.work / "sub") == run.bash(QUESTIONS).stdout.decode(), change
+        untracked = ["--stage", "../new"] * (run.work / "new").exists()
+        below = said(run, "run", "-q", *untracked, "--", "sh", "-ec", QUESTIONS, cwd=run.work / "sub")
+        assert below == run.bash(QUESTIONS).stdout.decode(), change
     everything = said(run, "run", "--out", ".", "-q", "--", "sh", "-c",
                       "git remote get-url origin; cat .git/config; git cat-file --batch-all-objects --batch | tr -cd ' -~'; git tag mine")
     assert everything.startswith("https://example.org/p.git\n")
@@ -331,7 +333,7 @@ def test_each_task_has_its_checkpoint_and_counts_its_tries(peer, run):
     assert run.bash("cd got/runs/ckpt; echo *").stdout == b"1.1 1.2 1.3\n"
     said(run, "forget", "1")
     said(run, "get", "1", code=1)
-    assert "is not a subdirectory" in said(run, "submit", "--checkpoint", "../x", "--", "true", code=2)
+    assert "is not a subdirectory" in said(run, "submit", "--checkpoint", "..", "--", "true", code=2)
 
 
 def test_looking_harms_nothing(one_cpu):

@@ -278,7 +278,8 @@ def test_a_failure_on_an_absolute_path_says_where_the_job_has_it(laptop):
     (laptop.work / "b.csv").write_text("2\n")
     done = laptop("run", "--data", f"{laptop.home}/sets=data", "--", "cat", laptop.home / "sets/a.csv", text=True)
     assert "--data placed it at data/a.csv in the job's directory" in done.stderr
-    assert "use the relative path b.csv" in laptop("run", "--", "cat", laptop.work / "b.csv", text=True).stderr
+    hidden = f"cat {laptop.work.parent}/''{laptop.work.name}/b.csv"  # A visible path would be mounted.
+    assert "use the relative path b.csv" in laptop("run", "--", "sh", "-c", hidden, text=True).stderr
 
 
 # Device nodes and locks

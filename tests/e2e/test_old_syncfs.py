@@ -34,7 +34,7 @@ def test_the_keeper_marks_only_written_files_as_synced(run, damaged):
     peer, gate = Peer(run).start(before=OLD_KERNEL), Gate(run)
     try:
         ok(run, "submit", "--", "sh", "-c", f"echo 1 > model; {gate.wait}")
-        [model] = eventually(lambda: list(peer.state().glob("attempts/*/work/model")))
+        [model] = eventually(lambda: list(peer.state().glob("attempts/*/work/**/model")))
         keeper = peer.keeper()
         peer.stop()
         command = [*failing(run, model.with_name(damaged)), f"-p{keeper}"]
@@ -45,6 +45,6 @@ def test_the_keeper_marks_only_written_files_as_synced(run, damaged):
                 tracer.wait(timeout=60)
             finally:
                 tracer.kill()
-        assert model.parent.with_name("synced").exists() == (damaged == "other")
+        assert any(peer.state().glob("attempts/*/synced")) == (damaged == "other")
     finally:
         peer.end()

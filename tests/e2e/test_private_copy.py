@@ -112,8 +112,8 @@ def test_a_file_changed_here_meanwhile_is_not_overwritten(peer, where):
     done = run("run", *where, "--out", ".", "--", "sh", "-c",
                f"echo job | tee a b c; sleep 0.05; echo mine > {run.work}/a; echo job > {run.work}/c")
     assert done.returncode == 0
-    assert done.stderr == (b"gpl: a changed locally after the job was submitted, and was not overwritten. "
-                           b"The job's version is a.gpl-1\n")
+    assert done.stderr.endswith(b"gpl: a changed locally after the job was submitted, and was not overwritten. "
+                                b"The job's version is a.gpl-1\n")
     assert {path.name: path.read_text() for path in run.work.iterdir()} == {
         "a": "mine\n", "a.gpl-1": "job\n", "b": "job\n", "c": "job\n"}
 
@@ -160,7 +160,7 @@ def test_an_unpacked_tree_is_updated_only_when_no_job_uses_it(peer):
     def run_version(text):
         (run.work / "d1" / "1").write_text(text)
         assert run("run", "--", "./tool").stdout.decode() == text
-        return sorted(path.read_text() for path in peer.state().glob("unpacked/*/*/d1/1"))
+        return sorted(path.read_text() for path in peer.state().glob("unpacked/**/d1/1"))
     assert run_version("a") == ["a"]
     assert run_version("b") == ["b"]
     script = f"touch {run.home}/started; until [ -e {run.home}/go ]; do sleep 0.02; done; ./tool"

@@ -28,7 +28,7 @@ OPTIONS = {
     "launcher": "mpirun | --nodes 2 --ranks-per-node 3", "start-timeout": "1m | --nodes 2 --launcher torchrun",
     "out": "new | --out old", "stage": "rows.csv", "data": "/etc/passwd", "worker-data": "/usr=link",
     "checkpoint": "b | --checkpoint a --checkpoint-every 1m", "checkpoint-every": "1m | --checkpoint a",
-    "no-git": "", "no-stage": "",
+    "no-git": "", "no-stage": "", "no-project-files": "", "same-path": "",
 }
 
 
@@ -65,7 +65,7 @@ def description(peer, of):
         connection.settimeout(30)
         connection.connect(str(peer.state() / "peer.sock"))
         packed = f"{of:02x}" if of < 128 else f"cc{of:02x}" if of < 256 else f"cd{of:04x}"
-        hello, list_jobs = "01 9200 9200 930404c400", f"01 9201 9209 92 919400{packed}{packed}c3 c3"
+        hello, list_jobs = "01 9200 9200 930505c400", f"01 9201 9209 92 919400{packed}{packed}c3 c3"
         for payload in map(bytes.fromhex, (hello, list_jobs)):
             connection.sendall(struct.pack("<I", len(payload)) + payload)
             replies.read(5)  # the length and the format
@@ -107,7 +107,7 @@ def test_each_option_gives_the_job_that_submit_would_and_survives_another_change
         assert expected != description(peer, originals[base]), name
         for mode in ([], ["--as-it-was"]):
             # The other tests cover these exceptions.
-            if not (mode and name in ("stage", "no-stage")):
+            if not (mode and name in ("stage", "no-stage", "no-project-files")):
                 changed = number(run, "rerun", originals[base], *mode, *change)
                 assert description(peer, changed) == expected, (name, mode)
             if name != "after" and not (mode and name == "secret"):

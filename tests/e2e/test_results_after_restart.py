@@ -22,7 +22,7 @@ def test_files_that_a_reboot_caught_before_their_sync_are_not_presented_as_whole
         gate.open()
         eventually(lambda: journal.read_bytes() != before, 20, "that the keeper has recorded the exit")
         node.lose()
-        [model] = node.state().glob("attempts/*/work/model.pt")
+        [model] = node.state().glob("attempts/*/work/**/model.pt")
         if survives:
             model.write_text("")
         else:

@@ -14,6 +14,7 @@
 #include "gpl/client/left_behind.h"
 #include "gpl/client/peer_run.h"
 #include "gpl/client/port_forward.h"
+#include "gpl/client/project_layout.h"
 #include "gpl/client/run_report.h"
 #include "gpl/client/submission.h"
 #include "gpl/client/taken_files.h"
@@ -189,6 +190,8 @@ Result<Explanation> explain(client::Session* session, client::SubmissionRequest 
   if (session == nullptr) return client::explain_here(request.job.requirement, configuration);
   // Who has its data is known by their content. Files are read only for who asks about some.
   if (request.data.empty()) {
+    if (Status chosen = client::choose_layout(request, session, client::Voice(true)); !chosen.ok())
+      return chosen.error();
     client::detect_platform(request);
     if (Status settled = client::settle_python(*session, request, client::Voice(true));
         !settled.ok())

@@ -19,7 +19,7 @@ namespace gpl::artifact {
 class GitCopy {
  public:
   static constexpr const char* sign = ".git/gpl";  ///< a file that no other repository has
-  /// Exists only in the copy of a subdirectory, and belongs on the job's PATH.
+  /// Where gpl 0.3.0 had a wrapper of git, in the copy of a subdirectory.
   static constexpr const char* wrapper_directory = ".git/mirror/bin";
 
   struct Head {
@@ -28,13 +28,19 @@ class GitCopy {
   };
 
   /// Git looks at the work tree of `folder`, if it is in one, while the caller selects its files.
-  explicit GitCopy(const std::string& folder);
+  /// With `has_layout`, the selection has stored paths, and `.git` goes to the work tree's top.
+  /// Without one, git in a subdirectory only shows the state at submission.
+  explicit GitCopy(const std::string& folder, bool has_layout = false);
+  /// The tracked files that differ from the commit, relative to the work tree's top.
+  std::vector<std::string> changed_paths();
   /// As `.git`, unless that is selected, below `at` (with a slash) of the selection; its submodules
   /// get their own. Once.
   Result<Head> add_to(Selection& selection, const std::string& cache_folder,
                       const std::string& at = "");
 
  private:
+  const std::string& status();
+  Result<Head> add_at_top(Selection& selection, const std::string& cache_folder);
   Result<bool> add_submodules(Selection& selection, const std::string& cache_folder,
                               const std::string& at) const;
 
@@ -42,6 +48,8 @@ class GitCopy {
   std::string prefix_;  ///< of the folder below it: "" or "a/b/"
   std::string key_;     ///< changes with all that matters and that git's status does not tell
   std::optional<posix::ToolRun> status_;
+  std::string status_text_;
+  std::string subdirectory_;  ///< with a layout, in place of `prefix_`
 };
 
 }  // namespace gpl::artifact

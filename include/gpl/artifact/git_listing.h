@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -16,11 +17,12 @@ namespace gpl::artifact {
 /// start, while others do.
 class GitListing {
  public:
-  explicit GitListing(std::string folder);
+  explicit GitListing(std::string folder, bool is_tracked_only = false);
+  bool is_tracked_only() const { return is_tracked_only_; }
   /// Nothing outside of any work tree: git need not be asked there.
   static std::shared_ptr<GitListing> begin(const std::string& folder);
 
-  /// Waits until git has ended; once, before anything else is asked. Code::not_found: git knows of
+  /// Waits until git has ended, before anything else is asked. Code::not_found: git knows of
   /// no repository there; other errors say, for a person, why it does not tell.
   Status wait();
   /// Whether there is exactly this path.
@@ -31,9 +33,18 @@ class GitListing {
   bool has_folder(std::string_view path) const;
   /// Those of the folders that git's rules ignore, whatever is tracked in them.
   Result<std::vector<std::string>> ignored(const std::vector<std::string>& folders) const;
+  /// Sorted.
+  const std::vector<std::string_view>& paths() const { return paths_; }
+  void remove_if(const std::function<bool(std::string_view)>& is_removed);
+  /// Returns the listed files that git may decrypt, because they have a filter.
+  Result<std::vector<std::string>> filtered() const;
 
  private:
+  Status read();
+
   std::string folder_;
+  bool is_tracked_only_;
+  std::optional<Status> status_;
   posix::ToolRun git_;
   std::string text_;
   std::vector<std::string_view> paths_;  ///< in order; of `text_`

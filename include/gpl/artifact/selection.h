@@ -23,10 +23,15 @@ struct SelectionOptions {
   /// Over these, select fails. What `always` names does not count: who names it insists.
   std::uint64_t max_bytes = std::uint64_t{1} << 30U;  ///< sum of Entry::disk_bytes
   std::uint64_t max_files = 100'000;                  ///< files and links
-  /// Of the root, from GitListing::begin: git then works before `select` is called, too.
+  /// Of the root, from GitListing::begin: git then works before `select` is called, too. If it has
+  /// only tracked files, the rules select no others.
   std::shared_ptr<GitListing> listing;
   /// Relative to the root: left out unless `always` names them.
   std::vector<std::string> never;
+  /// The .gplignore files of this many parent directories apply too.
+  std::size_t project_levels = 0;
+  /// The user did not choose the root: those files can exclude it, and decrypted files stay behind.
+  bool is_implied = false;
 };
 
 /// Something that a person must know about the selection.
@@ -49,6 +54,9 @@ struct Ignored {
   std::string path;
   bool is_folder = false;
   std::string rule;  ///< ".gitignore line 3"
+
+  static constexpr const char* untracked = "gpl, because git does not track it";
+  static constexpr const char* decrypted = "gpl, because git may decrypt it";
 };
 
 struct Selection {
@@ -58,6 +66,8 @@ struct Selection {
   std::uint64_t bytes =
       0;  ///< sum of Entry::disk_bytes: holes of sparse files cost nothing to copy
   std::vector<Ignored> ignored = {};  ///< by path
+  /// The real paths of the Python packages above the root that are selected in their places.
+  std::vector<std::string> packages = {};
 };
 
 /// What `gpl run` takes along of the directory `root`; opens folders and ignore files, and no other
@@ -73,5 +83,8 @@ struct Selection {
 ///
 /// Errors: not_found and invalid for root and `always`; too_large with the largest folders; io.
 Result<Selection> select(const std::string& root, const SelectionOptions& options);
+
+/// Whether the link leads to one of the sorted `entries` in a copy of them.
+bool leads_to_entry(const std::vector<Entry>& entries, const std::string& link);
 
 }  // namespace gpl::artifact

@@ -20,4 +20,8 @@ std::string pattern_argument(const std::string& path);
 /// Replaces each occurrence of `path`, which must not be empty, in the text of a peer or a tool.
 void rewrite_path(std::string& text, const std::string& path, const std::string& shown);
 
+/// Adds other spellings that a job's files may have: behind a link from the current directory into
+/// the project, or where a pattern such as ../*/out comes back down to the current directory.
+std::vector<std::string> with_equivalent_patterns(std::vector<std::string> patterns);
+
 }  // namespace gpl::client

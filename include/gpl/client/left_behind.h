@@ -19,7 +19,7 @@ inline constexpr std::size_t last_words_bytes = 4096;  ///< that are looked at, 
 /// directory, through `data` or as part of `source`, the line gives the relative path instead.
 std::string left_behind(std::string_view last_words, const std::string& source,
                         const artifact::Selection& selection,
-                        const std::vector<DataWish>& data = {});
+                        const std::vector<DataWish>& data = {}, const JobDescription& job = {});
 
 /// Says it of a job of the cluster that was submitted from this folder, if it has failed.
 void say_left_behind(Session& session, JobId job, const Voice& voice);

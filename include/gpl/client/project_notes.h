@@ -13,6 +13,10 @@ namespace gpl::client {
 void say_once(const std::string& project, const std::vector<std::string>& lines,
               const Voice& voice);
 
+/// Returns "" if there is no note on this subject.
+std::string read_note(const std::string& project, const std::string& subject);
+void write_note(const std::string& project, const std::string& subject, const std::string& text);
+
 /// Remembers that a path that the user typed led through this link, so that a rerun may follow it.
 void record_accepted_link(const std::string& project, const std::string& link,
                           const std::string& target);

@@ -49,7 +49,8 @@ struct SubmissionRequest {
   std::string conda_prefix;        ///< the active environment of a local run that has no `python`
   bool python_is_settled = false;  ///< job.requirement has all of it, from a job just before
   std::vector<DataWish> modules;   ///< Python modules and packages from outside `source`
-  std::optional<net::PeerAddress> forward;  ///< the local address of --forward
+  std::vector<std::string> locked_packages;  ///< the directories of a lock file's local packages
+  std::optional<net::PeerAddress> forward;   ///< the local address of --forward
   /// The command line up to its --, without --environment. Empty if it cannot be repeated that way.
   std::vector<std::string> invocation;
   bool follows_links = false;              ///< when a local run delivers its --out files

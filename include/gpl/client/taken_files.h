@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -49,10 +50,17 @@ Status add_attachments(artifact::Selection& selection, const attempt::Attachment
 std::shared_ptr<artifact::GitListing> begin_listing(const std::string& source);
 
 /// What a job takes along of `source`, the caller's current folder. Nothing from the home folder or
-/// / unless --stage names it. `listing`: of `begin_listing`, if it was called.
-Result<artifact::Selection> select_files(const JobSpec& spec, const std::string& source,
-                                         std::shared_ptr<artifact::GitListing> listing,
-                                         const Voice& voice, std::vector<std::string> never = {});
+/// / unless --stage names it. `listing`: of `begin_listing`, if it was called. With a layout that
+/// includes the rest of the project, or if that stays behind, the paths from `needed_by_git`.
+Result<artifact::Selection> select_files(
+    const JobSpec& spec, const std::string& source, std::shared_ptr<artifact::GitListing> listing,
+    const Voice& voice, std::vector<std::string> never = {},
+    const std::function<std::vector<std::string>()>& needed_by_git = {});
+/// Adds, without their files, the existing directories above that --out and --checkpoint name.
+void add_output_directories(artifact::Selection& selection, const JobDescription& job,
+                            const std::string& source);
+/// Returns the stored path of a value of --stage.
+std::string staged_path_of(const std::string& source, const std::string& path);
 /// Of these nothing is taken unless it is named.
 bool is_home_or_root(const std::string& folder);
 

@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "artifact/select/git_index.h"
-#include "artifact/select/git_mirror.h"
 #include "gpl/artifact/chunk.h"
 #include "gpl/artifact/git_listing.h"
+#include "gpl/artifact/placed_entries.h"
 #include "gpl/core/job.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
@@ -182,7 +182,7 @@ class GitCopyMaker {
     there({"-c", "core.splitIndex=false", "update-index", "--force-write-index"});
     write(".git/info/exclude", "/.gpl/\n");
     configure(branch, can_find_renames);
-    if (!prefix_.empty()) write_mirror();
+    if (!prefix_.empty()) write_stand_ins();
     return status_;
   }
 
@@ -356,29 +356,7 @@ class GitCopyMaker {
       if (change.how[1] != '.' && change.how[1] != 'D')
         write(".git/top/" + change.path + (change.path.ends_with('/') ? "file" : ""),
               "This stands in for a file of the submitter's.\n");
-  }
-
-  void write_mirror() {
-    write_stand_ins();
-    const std::vector<IndexEntry> index = index_below(tree_.index, prefix_);
-    std::string tracked;
-    std::string untracked;
-    for (const IndexEntry& entry : index)
-      if (entry.clean_file == nullptr && !entry.is_skipped) tracked.append(entry.path) += '\0';
-    for (const WorkTree::Change& change : tree_.changes)
-      if (change.blobs.empty() && change.travels && change.path.starts_with(prefix_))
-        untracked.append(change.path, prefix_.size()) += '\0';
-    write(".git/mirror/index", encode_index(index, tree_.commit.size() / 2));
-    write(".git/mirror/tracked", tracked);
-    write(".git/mirror/untracked", untracked);
-    write(".git/mirror/prefix", prefix_);
-    write(".git/mirror/update", git_mirror_hook);
-    write(std::string(GitCopy::wrapper_directory) + "/git", git_mirror_wrapper, 0755);
-    for (const char* hook : {".git/hooks/post-checkout", ".git/hooks/post-index-change"})
-      write(hook, git_mirror_write_hook, 0755);
     if (status_.ok()) status_ = posix::make_folders(to_ + "/.git/top", 0755);
-    there({"config", "core.fsmonitor", "exec sh ../mirror/update"});
-    there({"config", "core.fsmonitorHookVersion", "2"});
     there({"config", "core.worktree", "top"});
   }
 
@@ -404,7 +382,6 @@ class GitCopyMaker {
     set("core.abbrev", std::to_string(maybe({"rev-parse", "--short", tree_.commit}).size()));
     if (!has_all_originals_) set("diff.autoRefreshIndex", "false");
     if (!can_find_renames) set("diff.renames", "false");
-    if (tree_.is_submodule) set("core.worktree", "..");  // also when reached from a mirror
   }
 
   std::string top_;
@@ -468,11 +445,10 @@ void match_index(WorkTree& tree, Selection& selection, const std::string& at,
         (entry.mode & S_IFMT) == (file->type == EntryType::file ? S_IFREG : S_IFLNK);
     if (const auto change = changes.find(entry.path); change != changes.end()) {
       entry.is_intent_to_add = change->second->how[1] == 'A' && entry.stage == 0;
-      entry.is_withheld = !change->second->travels;
-    } else if (entry.is_staged_file) {
+    } else if (entry.is_staged_file && prefix.empty()) {
       entry.clean_file = &*file;
     } else {
-      entry.is_assumed_unchanged = !is_checked || entry.mode != submodule_mode;
+      entry.is_assumed_unchanged = !is_checked || !prefix.empty() || entry.mode != submodule_mode;
     }
   }
 }
@@ -497,9 +473,11 @@ Status list_below(const std::string& root, const std::string& path, std::vector<
 
 }  // namespace
 
-GitCopy::GitCopy(const std::string& folder) : top_(work_tree_above(folder).value_or("")) {
+GitCopy::GitCopy(const std::string& folder, bool has_layout)
+    : top_(work_tree_above(folder).value_or("")) {
   if (top_.empty()) return;
   prefix_ = (folder + "/").substr(top_.size());
+  if (has_layout) subdirectory_ = ancestor_of(std::exchange(prefix_, {}), 1);
   std::string common = top_ + ".git";
   if (modified_ns(common + "/config") == 0)
     common =
@@ -512,7 +490,7 @@ GitCopy::GitCopy(const std::string& folder) : top_(work_tree_above(folder).value
   for (std::filesystem::recursive_directory_iterator tag(common + "/refs/tags", none), end;
        tag != end; tag.increment(none))
     if (tag->is_directory(none)) key_ += std::to_string(modified_ns(tag->path()));
-  posix::Command status =
+  posix::Command command =
       git_command(top_, {"status", "--porcelain=v2", "--branch", "-z", "--ignore-submodules=dirty",
                          prefix_.empty() ? "-uno" : "-unormal"});
   // Filters that the repository itself names are programs of whoever made it.
@@ -525,10 +503,43 @@ GitCopy::GitCopy(const std::string& folder) : top_(work_tree_above(folder).value
         '\0');
     for (std::size_t i = 0; i + 1 < rows.size(); i += 2)
       if (rows[i] != "global" && rows[i] != "system")
-        status.argv.insert(status.argv.begin() + 1, "--config-env=" + rows[i + 1] + "=GPL_NOTHING");
-    status.environment.insert(status.environment.begin(), "GPL_NOTHING=");
+        command.argv.insert(command.argv.begin() + 1,
+                            "--config-env=" + rows[i + 1] + "=GPL_NOTHING");
+    command.environment.insert(command.environment.begin(), "GPL_NOTHING=");
   }
-  status_.emplace(status);
+  status_.emplace(command);
+}
+
+/// Where git does not answer, the selection says so.
+const std::string& GitCopy::status() {
+  if (status_) status_text_ = text_or_none(answer_of(*status_));
+  status_.reset();
+  return status_text_;
+}
+
+std::vector<std::string> GitCopy::changed_paths() {
+  std::vector<std::string> paths;
+  WorkTree tree(status());
+  if (!tree.commit.empty())
+    for (WorkTree::Change& change : tree.changes) paths.push_back(std::move(change.path));
+  return paths;
+}
+
+Result<GitCopy::Head> GitCopy::add_at_top(Selection& selection, const std::string& cache_folder) {
+  const std::string directory = std::exchange(subdirectory_, {});
+  Selection whole{selection.entries, {}};
+  place_entries(whole.entries, directory);
+  Result<Head> head = add_to(whole, cache_folder);
+  if (!head.ok()) return head;
+  std::erase_if(whole.entries,
+                [](const Entry& entry) { return entry.path.find(".git") == std::string::npos; });
+  store_entries(whole.entries, directory);
+  std::erase_if(whole.entries,
+                [&](const Entry& entry) { return is_selected(selection, entry.path); });
+  std::vector<Entry>& all = selection.entries;
+  const auto added = all.insert(all.end(), whole.entries.begin(), whole.entries.end());
+  std::ranges::inplace_merge(all, added, {}, &Entry::path);
+  return head;
 }
 
 /// Whether one of them is dirty.
@@ -556,10 +567,8 @@ Result<bool> GitCopy::add_submodules(Selection& selection, const std::string& ca
 
 Result<GitCopy::Head> GitCopy::add_to(Selection& selection, const std::string& cache_folder,
                                       const std::string& at) {
-  if (!status_) return Head{};
-  // Where git does not answer, the selection says so.
-  const std::string status = text_or_none(answer_of(*status_));
-  WorkTree tree(status);
+  if (!subdirectory_.empty()) return add_at_top(selection, cache_folder);
+  WorkTree tree(status());
   Head head{tree.commit, tree.is_dirty};
   if (tree.commit.empty() || selection.entries.empty() || is_selected(selection, at + ".git"))
     return head;
@@ -573,25 +582,22 @@ Result<GitCopy::Head> GitCopy::add_to(Selection& selection, const std::string& c
                               : !has_own_rules(top_ + change.path);
     key_ += change.travels ? '+' : '-';
   }
-  key_ += at + status;
+  key_ += at + status();
   const Result<std::string> listing = cached_index_listing(top_, cache_folder, key_);
   if (!listing.ok()) return listing.error();
   tree.is_submodule = !at.empty();
   tree.index = parse_index_listing(listing.value());
   match_index(tree, selection, at, prefix_);
   const std::string index = encode_index(tree.index, tree.commit.size() / 2);
-  const Result<std::string> kept =
-      cached_git_directory(cache_folder, "wrapped" + key_ + index, [&](const std::string& fresh) {
+  const Result<std::string> kept = cached_git_directory(
+      cache_folder, "plain" + prefix_ + key_ + index, [&](const std::string& fresh) {
         return GitCopyMaker(top_, tree, fresh, prefix_).make(index);
       });
   if (!kept.ok()) return kept.error();
   std::vector<Entry> entries;
   if (Status listed = list_below(kept.value() + "/", ".git", entries); !listed.ok())
     return listed.error();
-  if (!prefix_.empty()) {
-    replace_stand_ins(tree, top_, entries);
-    add_mirrored_files(tree.index, top_, prefix_, entries);
-  }
+  if (!prefix_.empty()) replace_stand_ins(tree, top_, entries);
   std::sort(entries.begin(), entries.end(),
             [](const Entry& a, const Entry& b) { return a.path < b.path; });
   for (Entry& entry : entries) entry.path.insert(0, at);

@@ -26,7 +26,6 @@ std::vector<IndexEntry> parse_index_listing(std::string_view listing) {
 std::string encode_index(const std::vector<IndexEntry>& entries, std::size_t hash_bytes) {
   constexpr unsigned assume_valid = 0x8000;
   constexpr unsigned extended = 0x4000;
-  constexpr unsigned skip_worktree = 0x4000;
   constexpr unsigned intent_to_add = 0x2000;
   constexpr std::size_t max_recorded_length = 0xfff;
   std::string bytes = "DIRC";
@@ -43,8 +42,7 @@ std::string encode_index(const std::vector<IndexEntry>& entries, std::size_t has
     const std::size_t start = bytes.size();
     const Entry* file = entry.clean_file;
     const bool is_link = file != nullptr && file->type == EntryType::symlink;
-    const unsigned more_flags =
-        (entry.is_intent_to_add ? intent_to_add : 0) | (entry.is_skipped ? skip_worktree : 0);
+    const unsigned more_flags = entry.is_intent_to_add ? intent_to_add : 0;
     bytes.append(8, '\0');  // ctime
     put32(file != nullptr ? (is_link ? staged_link_time_ns : file->mtime_ns) / 1'000'000'000 : 0);
     bytes.append(12, '\0');  // nanoseconds, device, inode

@@ -21,8 +21,6 @@ struct IndexEntry {
   unsigned stage = 0;
   bool is_assumed_unchanged = false;
   bool is_intent_to_add = false;
-  bool is_skipped = false;      ///< git's skip-worktree flag
-  bool is_withheld = false;     ///< modified, and the job does not get it
   bool is_staged_file = false;  ///< a file or link that the job gets, and that git checks there
   /// Git takes a file with this size and modification time as unchanged, without reading it.
   const Entry* clean_file = nullptr;

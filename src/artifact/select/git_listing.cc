@@ -85,15 +85,45 @@ std::optional<std::string> work_tree_above(const std::string& folder) {
   return at;
 }
 
-GitListing::GitListing(std::string folder)
+GitListing::GitListing(std::string folder, bool is_tracked_only)
     : folder_(std::move(folder)),
-      git_(git_command(folder_, {"ls-files", "-zstco", "--exclude-standard"})) {}
+      is_tracked_only_(is_tracked_only),
+      git_(git_command(folder_,
+                       {"ls-files", is_tracked_only ? "-zstc" : "-zstco", "--exclude-standard"})) {}
 
 std::shared_ptr<GitListing> GitListing::begin(const std::string& folder) {
   return work_tree_above(folder) ? std::make_shared<GitListing>(folder) : nullptr;
 }
 
 Status GitListing::wait() {
+  if (!status_) status_ = read();
+  return *status_;
+}
+
+void GitListing::remove_if(const std::function<bool(std::string_view)>& is_removed) {
+  std::erase_if(paths_, is_removed);
+  std::erase_if(submodules_, is_removed);
+}
+
+Result<std::vector<std::string>> GitListing::filtered() const {
+  std::vector<std::string> files;
+  if (paths_.empty()) return files;
+  std::string input;
+  for (const std::string_view path : paths_) input.append(path) += '\0';
+  posix::Command command = git_command(folder_, {"check-attr", "-z", "--stdin", "filter"});
+  command.environment.insert(command.environment.begin(), "GIT_FLUSH=0");
+  posix::ToolRun git(command, input);
+  const Result<std::string> answer = answer_of(git);
+  if (!answer.ok()) return answer.error();
+  constexpr std::array<std::string_view, 4> harmless = {"unspecified", "unset", "lfs",
+                                                        "nbstripout"};
+  const std::vector<std::string_view> fields = split(answer.value(), '\0');
+  for (std::size_t i = 0; i + 2 < fields.size(); i += 3)
+    if (std::ranges::count(harmless, fields[i + 2]) == 0) files.emplace_back(fields[i]);
+  return files;
+}
+
+Status GitListing::read() {
   Result<std::string> answer = answer_of(git_);
   if (!answer.ok()) return std::move(answer).error();
   text_ = std::move(answer).value();

@@ -18,6 +18,7 @@
 
 #include "artifact/select/walk.h"
 #include "gpl/artifact/folder.h"
+#include "gpl/artifact/manifest.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/privileges.h"
 
@@ -311,7 +312,45 @@ Result<std::vector<AlwaysTarget>> resolve_always(const std::string& root, const 
   return targets;
 }
 
+/// In a directory from outside the root, also replaces each link that leaves it with its target.
+/// `open` are the real directories on the way, to which no link is followed.
+Status take_with_links(Walk& walk, const AlwaysTarget& target, std::vector<std::string> open) {
+  const std::size_t first = walk.entries.size();
+  if (Status taken = walk.take(target); !taken.ok() || target.source.empty()) return taken;
+  if (walk.entries.size() > max_tree_entries)
+    return Error{Code::too_large, "the links in " + target.path + " lead to too many files"};
+  open.push_back(target.source);
+  std::vector<AlwaysTarget> inner;
+  const auto is_replaced = [&](const Entry& link) {
+    if (link.type != EntryType::symlink) return false;
+    const std::filesystem::path below =
+        link.path.substr(std::min(link.path.size(), target.path.size() + 1));
+    const std::filesystem::path named = (below.parent_path() / link.link_target).lexically_normal();
+    if (named.is_relative() && *named.begin() != "..") return false;
+    std::error_code missing;
+    const std::string real = std::filesystem::canonical(link.source, missing);
+    if (missing || std::filesystem::is_other(real, missing) ||
+        std::ranges::any_of(open,
+                            [&](const auto& each) { return path_below(real, each).has_value(); }))
+      return false;
+    inner.push_back({link.path, real, true});
+    return true;
+  };
+  walk.entries.erase(std::remove_if(walk.entries.begin() + static_cast<std::ptrdiff_t>(first),
+                                    walk.entries.end(), is_replaced),
+                     walk.entries.end());
+  for (const AlwaysTarget& each : inner)
+    if (Status taken = take_with_links(walk, each, open); !taken.ok()) return taken;
+  return success();
+}
+
 }  // namespace
+
+bool leads_to_entry(const std::vector<Entry>& entries, const std::string& link) {
+  const Entry* entry = find(entries, link);
+  return entry == nullptr || entry->type != EntryType::symlink ||
+         link_fate(entries, *entry) == LinkFate::taken;
+}
 
 Result<Selection> select(const std::string& root, const SelectionOptions& options) {
   auto real = real_root(root);
@@ -332,12 +371,12 @@ Result<Selection> select(const std::string& root, const SelectionOptions& option
       options.max_files > SIZE_MAX / overrun ? SIZE_MAX : options.max_files * overrun;
   Walk walk(real.value(), always, most);
   if (!options.only_always && !whole_root) {
-    if (auto walked = walk.take_by_rules(options.listing); !walked) return walked.error();
+    if (auto walked = walk.take_by_rules(options); !walked) return walked.error();
     if (auto fits = within_limits(real.value(), walk.entries, walk.stopped(), options); !fits)
       return fits.error();
   }
   for (const AlwaysTarget& target : targets)
-    if (auto taken = walk.take(target); !taken) return taken.error();
+    if (auto taken = take_with_links(walk, target, {real.value()}); !taken) return taken.error();
 
   order(walk.entries);
   note_links(real.value(), walk);
@@ -346,6 +385,9 @@ Result<Selection> select(const std::string& root, const SelectionOptions& option
   selection.ignored = std::move(walk.left_out);
   std::sort(selection.ignored.begin(), selection.ignored.end(),
             [](const Ignored& a, const Ignored& b) { return a.path < b.path; });
+  std::erase_if(selection.ignored, [&](const Ignored& each) {
+    return !each.is_folder && find(selection.entries, each.path) != nullptr;
+  });
   count(selection.entries, selection.files, selection.bytes);
   return selection;
 }

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string_view>
 
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/core/user_text.h"
 #include "gpl/posix/error.h"
@@ -59,20 +60,23 @@ std::string Walk::absolute() const {
   return path == "." ? root_ : below(root_, path);
 }
 
-Status Walk::take_by_rules(std::shared_ptr<GitListing> listing) {
+Status Walk::take_by_rules(const SelectionOptions& options) {
   const Result<Folder> folder = Folder::read(AT_FDCWD, root_);
   if (!folder)
     return Error{folder.error().code, "cannot read " + root_ + ": " + folder.error().message};
   const std::optional<std::string> top = work_tree_above(root_);
-  if (!top) return visit(folder.value(), {});
   Rules rules;
-  rules.ignored = enter_parents(*top, rules.gitignores);
-  if (listing == nullptr) listing = std::make_shared<GitListing>(root_);
+  is_implied_ = options.is_implied;
+  const std::size_t git_levels = top ? depth_of(root_) - depth_of(ancestor_of(*top, 1)) : 0;
+  if (enter_parents(git_levels, options.project_levels, rules) && is_implied_) return success();
+  if (!top) return visit(folder.value(), std::move(rules));
+  const auto listing = options.listing ? options.listing : std::make_shared<GitListing>(root_);
+  is_tracked_only_ = listing->is_tracked_only();
   return visit_tree(folder.value(), std::move(rules), *listing);
 }
 
 Status Walk::take(const AlwaysTarget& target) {
-  for (std::size_t slash = target.path.find('/'); slash != std::string::npos;
+  for (std::size_t slash = target.path.find('/'); slash != std::string::npos && !target.has_parents;
        slash = target.path.find('/', slash + 1)) {
     struct stat status {};
     const std::string parent = target.path.substr(0, slash);
@@ -101,26 +105,36 @@ Status Walk::take(const AlwaysTarget& target) {
   return taken;
 }
 
-/// Applies the .gitignore files between the work tree's top and the root. Whether they ignore the
-/// root.
-bool Walk::enter_parents(const std::string& top, IgnoreStack& gitignores) {
-  bool ignored = false;
-  std::string_view rest = std::string_view(root_).substr(std::min(top.size(), root_.size()));
-  std::string folder_path = top;
-  while (!rest.empty()) {
-    const std::string_view name = rest.substr(0, rest.find('/'));
-    rest.remove_prefix(std::min(name.size() + 1, rest.size()));
-    if (const auto folder = posix::open_folder(folder_path); folder.ok() && !ignored)
-      gitignores.push(names_begin(path_),
-                      read_ignore_file(folder.value().get(), ".gitignore",
-                                       folder_path.substr(0, folder_path.size() - 1)));
+/// Applies the .gitignore and .gplignore files of that many directories above the root. Returns
+/// whether a .gplignore excludes the root.
+bool Walk::enter_parents(std::size_t git_levels, std::size_t project_levels, Rules& rules) {
+  bool is_excluded = false;
+  for (std::size_t level = std::max(git_levels, project_levels); level > 0; --level) {
+    const std::string parent(ancestor_of(root_, level));
+    const Result<posix::Fd> folder = posix::open_folder(parent + "/");
+    if (folder.ok() && level <= git_levels && !rules.ignored)
+      rules.gitignores.push(names_begin(path_),
+                            read_ignore_file(folder.value().get(), ".gitignore", parent));
+    if (folder.ok() && level <= project_levels)
+      rules.gplignores.push(names_begin(path_),
+                            read_ignore_file(folder.value().get(), ".gplignore", parent));
     if (!path_.empty()) path_ += '/';
-    path_ += name;
-    folder_path.append(name).append("/");
-    ignored = ignored || gitignores.verdict(path_, true) == IgnoreVerdict::exclude;
+    path_ += ancestor_of(root_, level - 1).substr(parent.size() + 1);
+    rules.ignored =
+        rules.ignored || rules.gitignores.verdict(path_, true) == IgnoreVerdict::exclude;
+    is_excluded = is_excluded || rules.gplignores.verdict(path_, true) == IgnoreVerdict::exclude;
   }
   root_begin_ = names_begin(path_);
-  return ignored;
+  return is_excluded;
+}
+
+Status Walk::leave_out_decrypted(GitListing& git, std::size_t git_begin) {
+  if (Status listed = git.wait(); !listed.ok()) return listed;
+  const Result<std::vector<std::string>> files = git.filtered();
+  if (!files.ok()) return files.error();
+  for (const std::string& file : files.value())
+    decrypted_.insert((relative() + "/").substr(0, git_begin) + file);
+  return success();
 }
 
 /// A link is not followed. What is wrong with the file becomes a note. `path` is the folder's.
@@ -163,6 +177,8 @@ Status Walk::visit_tree(const Folder& folder, Rules rules, GitListing& git) {
   const Status listed = git.wait();
   const std::string path = relative();
   rules.git_begin = path == "." ? 0 : path.size() + 1;
+  if (is_implied_)
+    if (Status known = leave_out_decrypted(git, rules.git_begin); !known.ok()) return known;
   rules.git = listed.ok() ? &git : nullptr;
   rules.ignored = rules.ignored && listed.ok();
   if (rules.ignored)
@@ -225,6 +241,11 @@ Status Walk::child(const Folder& parent, const posix::FolderName& name, const Ru
           {path, is_folder, rules.gplignores.origin(path_, is_folder, ".gplignore")});
       return success();
     }
+    if ((is_tracked_only_ && !is_listed(path, is_folder, rules)) || decrypted_.contains(path)) {
+      left_out.push_back(
+          {path, is_folder, decrypted_.contains(path) ? Ignored::decrypted : Ignored::untracked});
+      return success();
+    }
     brought_back = brought_back || own == IgnoreVerdict::include;
     ignored = ignored || (own != IgnoreVerdict::include &&
                           rules.gitignores.verdict(path_, is_folder) == IgnoreVerdict::exclude);
@@ -272,7 +293,7 @@ Status Walk::child_folder(int at, const std::string& name, const Rules& rules) {
     if (asks_git && !is_listed(path, true, rules)) return success();
     Rules own;
     own.gplignores = rules.gplignores;
-    GitListing git(absolute());
+    GitListing git(absolute(), is_tracked_only_);
     visited = visit_tree(folder, std::move(own), git);
   } else {
     visited = visit(folder, rules);

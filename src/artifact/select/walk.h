@@ -22,6 +22,7 @@ namespace gpl::artifact {
 struct AlwaysTarget {
   std::string path;    ///< relative to the root, without links on the way; "": the root itself
   std::string source;  ///< absolute, when the content lies outside of the root; else empty
+  bool has_parents = false;  ///< they are taken already
 };
 
 /// Gathers what is taken along: what the ignore rules leave, and what --stage names. One fstatat a
@@ -33,9 +34,8 @@ class Walk {
   Walk(const std::string& root, const std::set<std::string>& elsewhere, std::size_t entry_limit)
       : root_(root), elsewhere_(elsewhere), entry_limit_(entry_limit) {}
 
-  /// By git's rules, where there is a work tree, and those of .gplignore. `listing`: git's of the
-  /// root, if it was asked before.
-  Status take_by_rules(std::shared_ptr<GitListing> listing);
+  /// By git's rules, where there is a work tree, and those of .gplignore.
+  Status take_by_rules(const SelectionOptions& options);
   bool stopped() const { return stopped_; }
   /// With everything below it, whatever the rules say, and the folders on the way to it.
   Status take(const AlwaysTarget& target);
@@ -62,7 +62,8 @@ class Walk {
     bool brought_back = false;        ///< by .gplignore: what no file ignores is taken
   };
 
-  bool enter_parents(const std::string& top, IgnoreStack& gitignores);
+  bool enter_parents(std::size_t git_levels, std::size_t project_levels, Rules& rules);
+  Status leave_out_decrypted(GitListing& git, std::size_t git_begin);
   IgnoreList read_ignore_file(int folder, const char* name, const std::string& path);
   Status visit_tree(const Folder& folder, Rules rules, GitListing& git);
   Status visit(const Folder& folder, Rules rules);
@@ -85,6 +86,9 @@ class Walk {
   std::vector<std::pair<dev_t, ino_t>> ancestors_;
   std::vector<std::size_t> empty_;  ///< entries: folders in which nothing is taken
   uid_t user_ = ::geteuid();
+  std::set<std::string> decrypted_;
+  bool is_implied_ = false;
+  bool is_tracked_only_ = false;
   bool no_git_told_ = false;
   bool stopped_ = false;
 };

@@ -2,9 +2,12 @@
 
 #include <filesystem>
 
+#include "gpl/artifact/path_patterns.h"
+#include "gpl/client/project_layout.h"
 #include "gpl/client/taken_files.h"
 #include "gpl/client/upload_check.h"
 #include "gpl/core/job_paths.h"
+#include "gpl/probe/machine.h"
 
 namespace gpl::client {
 
@@ -12,25 +15,45 @@ std::size_t project_levels_above(const std::string& directory) {
   std::error_code failure;
   const std::string real = std::filesystem::canonical(directory, failure);
   if (failure) return 0;
-  const std::string top = project_top(real);
-  return real.starts_with(top + "/") && !is_home_or_root(top) ? depth_of(real) - depth_of(top) : 0;
+  return find_project_levels(real);
+}
+
+std::vector<std::string> with_equivalent_patterns(std::vector<std::string> patterns) {
+  const std::string here = probe::working_folder();
+  const auto add = [&](std::string_view pattern) {
+    const std::string relative = pattern.empty() ? "." : relative_path(pattern);
+    if (std::ranges::count(patterns, relative) == 0) patterns.push_back(relative);
+  };
+  const std::vector<std::string> given = patterns;
+  for (const std::string& pattern : given) {
+    std::error_code missing;
+    const std::string real = stored_path_at(
+        here,
+        std::filesystem::weakly_canonical(here + "/" + relative_path(pattern), missing).native());
+    if (!missing && real != stored_path(pattern) && is_above(real) &&
+        split_level(real).level <= find_project_levels(here))
+      add(real);
+  }
+  for (std::size_t next = 0; next < patterns.size();) {
+    const std::string pattern = patterns[next++];
+    const auto [level, rest] = split_level(pattern);
+    if (level == 0 || rest.empty() || level > depth_of(here)) continue;
+    const std::string first(rest.substr(0, rest.find('/')));
+    const std::string_view after = rest.substr(std::min(first.size() + 1, rest.size()));
+    if (first == "**" && !after.empty()) add(stored_path(level, after));
+    if (artifact::PathPatterns({first}).matches(
+            std::filesystem::path(ancestor_of(here, level - 1)).filename()))
+      add(stored_path(level - 1, first == "**" ? rest : after));
+  }
+  return patterns;
 }
 
 std::vector<std::string> normalize_typed_patterns(std::vector<std::string> patterns) {
-  namespace fs = std::filesystem;
   for (std::string& pattern : patterns) {
-    pattern = fs::path(pattern).lexically_normal();
-    if (!pattern.starts_with('/')) continue;
-    std::error_code ignored;
-    const std::string here = fs::current_path(ignored);
-    for (const fs::path& path : {fs::path(pattern), fs::weakly_canonical(pattern, ignored)}) {
-      const std::string stored = stored_path_at(here, path.native());
-      if (split_level(stored).level > project_levels_above(here)) continue;
-      pattern = stored.empty() ? "." : relative_path(stored);
-      break;
-    }
+    pattern = std::filesystem::path(pattern).lexically_normal();
+    if (pattern.starts_with('/')) pattern = relative_path(job_path_of(pattern));
   }
-  return patterns;
+  return with_equivalent_patterns(std::move(patterns));
 }
 
 std::string pattern_argument(const std::string& path) {

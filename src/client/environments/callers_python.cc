@@ -10,8 +10,10 @@
 #include "client/environments/python_path_scan.h"
 #include "client/functions/module_files.h"
 #include "gpl/artifact/git_copy.h"
+#include "gpl/client/project_layout.h"
 #include "gpl/client/upload_check.h"
 #include "gpl/core/build_support.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/locked_environment.h"
 #include "gpl/core/text.h"
 #include "gpl/probe/machine.h"
@@ -104,33 +106,38 @@ bool has_build_for(const PythonEnvironment& environment, AcceleratorKind kind) {
   });
 }
 
-Result<artifact::Selection> select_project(const SubmissionRequest& request, const Voice& voice) {
+Result<artifact::Selection> select_project(const SubmissionRequest& request, artifact::GitCopy* git,
+                                           const Voice& voice) {
   std::vector<std::string> never;
-  if (request.python)
-    if (const auto below = path_inside(request.source, request.python->environment.root);
-        below && !below->empty())
-      never.push_back(below->substr(1));
+  const auto exclude = [&](const std::string& path) {
+    if (path.starts_with('/') && !path_inside(path, request.source))
+      never.push_back(stored_path_at(request.source, path));
+  };
+  if (request.python) exclude(request.python->environment.root);
   if (const LockedEnvironment* locked = request.job.requirement.locked->get())
     never.push_back(project_prefix(*locked) + (uses_pixi(*locked) ? ".pixi/envs" : ".venv"));
-  if (const ContainerImage* image = request.job.requirement.image->get();
-      image != nullptr && image->reference.starts_with('/'))
-    if (const auto below = path_inside(request.source, image->reference); below && !below->empty())
-      never.push_back(below->substr(1));
+  if (const ContainerImage* image = request.job.requirement.image->get()) exclude(image->reference);
+  std::function<std::vector<std::string>()> changed;
+  if (git != nullptr) changed = [git] { return git->changed_paths(); };
   Result<artifact::Selection> selection =
-      select_files(request.job.spec, request.source, request.listing, voice, never);
+      select_files(request.job.spec, request.source, request.listing, voice, never, changed);
   if (!selection.ok() || !request.python) return selection;
   JobSpec spec = request.job.spec;
   for (const std::string& path : built_in_place(selection.value()))
     for (const std::string& source : request.python->sources)
-      if (path_inside(source, request.source + "/" + path)) spec.stage.push_back(path);
+      if (!is_above(path) && path_inside(source, request.source + "/" + path))
+        spec.stage.push_back(path);
   if (spec.stage == request.job.spec.stage) return selection;
-  return select_files(spec, request.source, nullptr, voice, never);
+  return select_files(spec, request.source, nullptr, voice, never, changed);
 }
 
 Result<artifact::Selection> select_with_python(const SubmissionRequest& request,
-                                               const Voice& voice) {
-  Result<artifact::Selection> selection = select_project(request, voice);
-  if (selection.ok()) add_modules(selection.value(), request.modules, voice);
+                                               artifact::GitCopy* git, const Voice& voice) {
+  Result<artifact::Selection> selection = select_project(request, git, voice);
+  if (!selection.ok()) return selection;
+  add_project_packages(selection.value(), request, voice);
+  add_output_directories(selection.value(), request.job, request.source);
+  add_modules(selection.value(), request.modules, request.job.spec, voice);
   return selection;
 }
 
@@ -273,9 +280,9 @@ Result<artifact::Selection> select_for_job(SubmissionRequest& request, const Voi
   }
   if (request.git_folder.empty() || !artifact::work_tree_above(request.source) ||
       is_home_or_root(request.source))
-    return select_with_python(request, voice);
-  artifact::GitCopy git(request.source);
-  Result<artifact::Selection> selection = select_with_python(request, voice);
+    return select_with_python(request, nullptr, voice);
+  artifact::GitCopy git(request.source, request.job.spec.layout->has_value());
+  Result<artifact::Selection> selection = select_with_python(request, &git, voice);
   if (!selection.ok()) return selection;
   const Result<artifact::GitCopy::Head> head = git.add_to(selection.value(), request.git_folder);
   if (!head.ok())

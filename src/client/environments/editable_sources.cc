@@ -14,6 +14,7 @@
 #include "client/environments/python_files.h"
 #include "gpl/attempt/attachments.h"
 #include "gpl/client/taken_files.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
@@ -103,7 +104,7 @@ void merge_into(artifact::Selection& selection, AddedEntries added) {
 std::string place_in_project(artifact::Selection& selection, const std::string& source,
                              const std::string& below) {
   const auto is_below = [&](const std::string& path) {
-    return ("/" + path).starts_with(below + "/");
+    return !is_above(path) && ("/" + path).starts_with(below + "/");
   };
   for (const std::string& path : built_in_place(selection))
     if (is_below(path))
@@ -136,7 +137,11 @@ void add_python_path(artifact::Selection& selection, JobSpec& spec, const std::s
     // A relative entry inside the project already refers to the job's copy.
     if (missing || (below && !entry.starts_with('/') && !entry.starts_with(".."))) continue;
     const bool is_ignored = is_ignored_source(real, source, selection.ignored);
-    if (below && !is_ignored && !is_home_or_root(source) && below->find(':') == std::string::npos) {
+    if (const auto above = package_place(selection.packages, source, real);
+        above && above->find(':') == std::string::npos) {
+      place = "." + *above;
+    } else if (below && !is_ignored && !is_home_or_root(source) &&
+               below->find(':') == std::string::npos) {
       place = place_in_project(selection, source, *below);
     } else if (!is_installed(real, "/usr/local/lib")) {
       const std::string copy = ".gpl/path/" + std::to_string(places.size());
@@ -178,7 +183,9 @@ Result<bool> add_editable_sources(artifact::Selection& selection, const probe::L
     if (missing || is_installed(source, python.environment.root)) continue;
     const bool is_ignored = is_ignored_source(real, project, selection.ignored);
     std::string place = ".gpl/sources/" + std::to_string(i);
-    if (const auto below = path_inside(project, real); below && !is_ignored) {
+    if (const auto above = package_place(selection.packages, project, real)) {
+      place = "." + *above;
+    } else if (const auto below = path_inside(project, real); below && !is_ignored) {
       place = "." + *below;
     } else if (const Status taken =
                    add_outside_source(real, python.environment.root, is_ignored, place, added);

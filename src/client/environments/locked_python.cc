@@ -9,6 +9,8 @@
 #include "client/environments/uv_selection.h"
 #include "gpl/artifact/chunk.h"
 #include "gpl/attempt/environment_recipe.h"
+#include "gpl/client/project_layout.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/probe/pixi_project.h"
 #include "gpl/probe/toml_table.h"
@@ -16,12 +18,59 @@
 namespace gpl::client {
 namespace {
 
-LockedEnvironment unread_lock(std::string file) {
-  return {std::move(file), std::string(locked_key_digits, '0')};
+LockedEnvironment unread_lock(const std::string& file) {
+  return {stored_path(file), std::string(locked_key_digits, '0')};
 }
 
 bool has_project_file(const SubmissionRequest& request, const std::string& path) {
   return ::access((request.source + "/" + path).c_str(), F_OK) == 0;
+}
+
+/// Returns the relative path of the nearest uv.lock in the project, or "".
+std::string find_uv_lock(const SubmissionRequest& request) {
+  std::string path = "uv.lock";
+  for (std::size_t level = 0; level <= project_levels(request.job.spec);
+       ++level, path.insert(0, "../"))
+    if (has_project_file(request, path)) {
+      // Another project in between has nothing to do with it, unless they share the environment.
+      const bool is_shared =
+          level == 0 ||
+          (request.python && path_inside(std::string(ancestor_of(request.source, level)) + "/.venv",
+                                         request.python->environment.root));
+      return is_shared ? path : "";
+    }
+  return "";
+}
+
+/// Returns the stored path of the lock file in the project that the job's environment is from, or
+/// "".
+std::string find_pixi_lock(const SubmissionRequest& request) {
+  for (std::size_t level = 0; request.python && level <= project_levels(request.job.spec); ++level)
+    if (std::error_code ignored; std::filesystem::equivalent(
+            ancestor_of(request.python->environment.root, 1),
+            std::string(ancestor_of(request.source, level)) + "/.pixi/envs", ignored))
+      return stored_path(level, "pixi.lock");
+  return "";
+}
+
+/// Like uv, installs the member of a workspace that contains the current directory. Returns it, or
+/// null.
+const probe::LockedPackage* select_current_member(const SubmissionRequest& request,
+                                                  const probe::LockFile& lock,
+                                                  LockedEnvironment& locked) {
+  const auto selects = [](const std::string& option) {
+    return option.starts_with("--package") || option == "--all-packages";
+  };
+  const std::size_t lock_level = split_level(locked.file).level;
+  for (std::size_t level = 0; level < lock_level; ++level)
+    for (const probe::LockedPackage& package : lock.packages)
+      if (!package.path.empty() && std::ranges::none_of(locked.options, selects) &&
+          staged_path_of(request.source, attempt::path_in_job(locked, package.path)) ==
+              stored_path(level, "")) {
+        locked.options.push_back("--package=" + package.name);
+        return &package;
+      }
+  return nullptr;
 }
 
 /// The build needs these files even if git ignores them.
@@ -55,12 +104,15 @@ Status settle_uv_options(const SubmissionRequest& request, const probe::LockFile
   std::vector<std::string>& options = locked.options;
   if (!has_project_file(request, project_prefix(locked) + "pyproject.toml"))
     return Error{Code::not_found, "there is no pyproject.toml beside the lock file"};
-  if (const probe::LockedPackage* root = root_project_of(lock))
-    for (std::string& option : options)
+  const std::size_t named = options.size();
+  std::ranges::copy(read_uv_run(request.job.spec.command).selection, std::back_inserter(options));
+  const probe::LockedPackage* member = select_current_member(request, lock, locked);
+  if (const probe::LockedPackage* root = member != nullptr ? member : root_project_of(lock))
+    for (std::string& option : std::span(options).first(named))
       if (const std::string name = option.starts_with(extra) ? option.substr(extra.size()) : "";
           root->groups.contains(name) && !root->extras.contains(name))
         option = "--group=" + name;
-  std::ranges::copy(read_uv_run(request.job.spec.command).selection, std::back_inserter(options));
+
   // Commands name the version too, so that they share an environment with functions.
   std::string python = pinned_python(request, locked);
   // A function may be sent as bytecode, which only the caller's version of Python can load.
@@ -126,11 +178,14 @@ Result<std::string> take_local_packages(SubmissionRequest& request, const probe:
   for (const probe::LockedPackage& package : lock.packages) {
     if (package.path.empty()) continue;
     const std::string path = attempt::path_in_job(locked, package.path);
-    if (path != "." && !lies_in_a_folder(path) && request.job.spec.staging == StagingMode::copy)
+    if ((path.starts_with('/') || split_level(path).level > project_levels(request.job.spec)) &&
+        request.job.spec.staging == StagingMode::copy)
       return Error{Code::unsupported,
                    "the package " + package.name + " is in " + path +
                        ", which the job would not have. Give it a relative path, and run gpl from "
                        "a directory that contains both projects"};
+    if (package.source != probe::LockedPackage::Source::none)
+      request.locked_packages.push_back(path);
     stage_project_file(request, attempt::path_in_job(locked, package.path + "/pyproject.toml"));
     if (package.source != probe::LockedPackage::Source::directory) continue;
     const auto files = artifact::select(std::filesystem::path(request.source) / path, {});
@@ -153,7 +208,7 @@ Status read_locked_project(SubmissionRequest& request, LockedEnvironment& locked
                                    : settle_uv_options(request, lock, locked);
   if (valid.ok()) valid = check_locked_frameworks(request.job.requirement, lock);
   if (!valid.ok()) return valid;
-  stage_project_file(request, locked.file);
+  stage_project_file(request, relative_path(locked.file));
   for (const char* name : {"pyproject.toml", uses_pixi(locked) ? "pixi.toml" : ".python-version"})
     stage_project_file(request, project_prefix(locked) + name);
   Result<std::string> rest = take_local_packages(request, lock, locked);
@@ -166,13 +221,16 @@ Status read_locked_project(SubmissionRequest& request, LockedEnvironment& locked
   return success();
 }
 
-/// Requires the job's own environment. Returns nothing without a uv.lock in the current directory.
+/// Requires the job's own environment. Returns nothing without a uv.lock.
 std::optional<LockComparison> compare_own_python(const SubmissionRequest& request) {
-  const auto recipe = attempt::read_recipe(request.source, unread_lock("uv.lock"));
+  LockedEnvironment locked = unread_lock(find_uv_lock(request));
+  const auto recipe = attempt::read_recipe(request.source, locked);
   if (!recipe.ok() || recipe.value().lock.packages.empty()) return std::nullopt;
-  return compare_with_lock(recipe.value().lock, request.source,
-                           read_uv_run(request.job.spec.command).selection,
-                           probe::installed_package_names(request.python->sites));
+  locked.options = read_uv_run(request.job.spec.command).selection;
+  select_current_member(request, recipe.value().lock, locked);
+  return compare_with_lock(recipe.value().lock,
+                           std::string(ancestor_of(request.source, split_level(locked.file).level)),
+                           locked.options, probe::installed_package_names(request.python->sites));
 }
 
 std::string format_package_names(const std::vector<std::string>& names) {
@@ -193,7 +251,7 @@ bool cannot_receive_python(const PeerAnswer& peer) {
 }
 
 bool has_lock_file(const SubmissionRequest& request) {
-  return has_project_file(request, "uv.lock") || has_project_file(request, "pixi.lock");
+  return !find_uv_lock(request).empty() || !find_pixi_lock(request).empty();
 }
 
 bool take_lock_option(SubmissionRequest& request) {
@@ -219,9 +277,16 @@ Status settle_lock(SubmissionRequest& request) {
   if (!*requirement.locked) return success();
   if (Status valid = validate_locked(requirement); !valid.ok()) return valid;
   LockedEnvironment& locked = **requirement.locked;
+  if (request.job.spec.staging == StagingMode::copy &&
+      split_level(locked.file).level > project_levels(request.job.spec))
+    return Error{
+        Code::invalid,
+        "--environment " + in_quotes(relative_path(locked.file)) +
+            ": the lock file is outside the current directory and its git work tree, so the job "
+            "would not have its project. Run gpl from the directory of the lock file"};
   if (const Status read = read_locked_project(request, locked); !read.ok())
-    return Error{read.error().code,
-                 "--environment " + in_quotes(locked.file) + ": " + read.error().message};
+    return Error{read.error().code, "--environment " + in_quotes(relative_path(locked.file)) +
+                                        ": " + read.error().message};
   return validate_locked(requirement);
 }
 
@@ -237,24 +302,23 @@ void add_lock_if_incomplete(SubmissionRequest& request, const AcceptsRequirement
   const std::string cause =
       request.python->environment.name + " lacks " + format_package_names(comparison->missing);
   SubmissionRequest changed = request;
-  *changed.job.requirement.locked = unread_lock("uv.lock");
+  *changed.job.requirement.locked = unread_lock(find_uv_lock(request));
   (*changed.job.requirement.locked)->options = comparison->options;
   // The job may need the packages that were installed by hand.
   if (!comparison->unlisted.empty() || !settle_lock(changed).ok() ||
       !accepts(changed.job.requirement))
     return voice.say("warning: " + cause + " from uv.lock. Run 'uv sync' if the job needs that");
   voice.say(cause + ", so the job's environment is built from uv.lock");
-  request.job = std::move(changed.job);
+  request = std::move(changed);
 }
 
 void switch_to_lock(SubmissionRequest& request, const AcceptsRequirement& accepts,
                     const Voice& voice) {
   const std::filesystem::path root = request.python->environment.root;
-  LockedEnvironment locked = unread_lock("uv.lock");
+  LockedEnvironment locked = unread_lock(find_uv_lock(request));
   std::vector<std::string> unlisted;
-  if (std::error_code ignored;
-      std::filesystem::equivalent(root.parent_path(), request.source + "/.pixi/envs", ignored)) {
-    locked.file = "pixi.lock";
+  if (const std::string pixi = find_pixi_lock(request); !pixi.empty()) {
+    locked.file = pixi;
     locked.options = {"--environment=" + root.filename().string()};
   } else {
     const std::optional<LockComparison> comparison = compare_own_python(request);
@@ -274,11 +338,11 @@ void switch_to_lock(SubmissionRequest& request, const AcceptsRequirement& accept
     program = path.filename();
   if (!settle_lock(changed).ok() || !accepts(changed.job.requirement)) return;
   voice.say("no machine can run " + request.python->environment.name +
-            ", so the job's environment is built from " + locked.file);
+            ", so the job's environment is built from " + relative_path(locked.file));
   if (!unlisted.empty())
     voice.say("warning: the job will lack " + format_package_names(unlisted) +
               ", which uv.lock does not list. See 'uv add'");
-  request.job = std::move(changed.job);
+  request = std::move(changed);
 }
 
 }  // namespace gpl::client

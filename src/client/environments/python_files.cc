@@ -9,6 +9,7 @@
 
 #include "gpl/artifact/folder.h"
 #include "gpl/client/taken_files.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 
@@ -60,10 +61,18 @@ class PythonFiles {
         site_("lib/python" + minor_of(python.environment.python_version) + "/site-packages") {}
 
   Result<std::vector<artifact::Entry>> gather(const std::string& project,
-                                              const std::vector<artifact::Ignored>& ignored) {
+                                              const std::vector<artifact::Ignored>& ignored,
+                                              const std::vector<std::string>& packages) {
     Status done = add_environment();
     for (std::size_t i = 0; done.ok() && i < python_.sources.size(); ++i) {
       const std::string& source = python_.sources[i];
+      if (const auto above =
+              package_place(packages, project, std::filesystem::canonical(source, ignored_))) {
+        moved_[source] =
+            "__import__('os').path.abspath(__import__('os').environ.get('GPL_FOLDER', '.') + " +
+            python_literal(*above) + ")";
+        continue;
+      }
       done = add_source(source, project, is_ignored_source(source, project, ignored),
                         "sources/" + std::to_string(i));
     }
@@ -265,6 +274,13 @@ std::optional<std::string> path_inside(const std::string& folder, const std::str
   return path.substr(folder.size());
 }
 
+std::optional<std::string> package_place(const std::vector<std::string>& packages,
+                                         const std::string& directory,
+                                         const std::string& real_path) {
+  if (std::ranges::count(packages, real_path) == 0) return std::nullopt;
+  return "/" + relative_path(stored_path_at(directory, real_path));
+}
+
 bool is_ignored_source(const std::string& source, const std::string& project,
                        const std::vector<artifact::Ignored>& ignored) {
   return std::ranges::any_of(ignored, [&](const artifact::Ignored& each) {
@@ -273,11 +289,11 @@ bool is_ignored_source(const std::string& source, const std::string& project,
 }
 
 Result<artifact::Selection> select_source(const std::string& real_path,
-                                          const std::string& environment, bool is_ignored) {
+                                          const std::string& environment, bool is_ignored,
+                                          artifact::SelectionOptions options) {
   if (is_home_or_root(real_path))
     return Error{Code::too_large, "sys.path contains " + real_path +
                                       ", and a home or root directory is never uploaded"};
-  artifact::SelectionOptions options;
   if (const auto below = path_inside(real_path, environment); below && !below->empty())
     options.never = {below->substr(1)};
   if (is_ignored || path_inside(environment, real_path)) options.always = {"."};
@@ -300,8 +316,9 @@ std::vector<std::string> built_in_place(const artifact::Selection& selection) {
 Result<std::vector<artifact::Entry>> python_files(const probe::LocalPython& python,
                                                   const std::string& project,
                                                   const std::vector<artifact::Ignored>& ignored,
-                                                  const std::string& temp_folder) {
-  return PythonFiles(python, temp_folder).gather(project, ignored);
+                                                  const std::string& temp_folder,
+                                                  const std::vector<std::string>& packages) {
+  return PythonFiles(python, temp_folder).gather(project, ignored, packages);
 }
 
 }  // namespace gpl::client

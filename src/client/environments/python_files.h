@@ -22,14 +22,21 @@ namespace gpl::client {
 Result<std::vector<artifact::Entry>> python_files(const probe::LocalPython& python,
                                                   const std::string& project,
                                                   const std::vector<artifact::Ignored>& ignored,
-                                                  const std::string& temp_folder);
+                                                  const std::string& temp_folder,
+                                                  const std::vector<std::string>& packages = {});
 
 /// Whether the source of an editable install lies in a part of the project that is not staged.
 bool is_ignored_source(const std::string& source, const std::string& project,
                        const std::vector<artifact::Ignored>& ignored);
 /// The files of such a source, by its own ignore rules unless the project ignores all of it.
 Result<artifact::Selection> select_source(const std::string& real_path,
-                                          const std::string& environment, bool is_ignored);
+                                          const std::string& environment, bool is_ignored,
+                                          artifact::SelectionOptions options = {});
+
+/// If `real_path` is among Selection::packages, returns what leads there after `directory`.
+std::optional<std::string> package_place(const std::vector<std::string>& packages,
+                                         const std::string& directory,
+                                         const std::string& real_path);
 
 /// Of what is ignored, that without which an editable install does not work: extensions, metadata,
 /// its version.

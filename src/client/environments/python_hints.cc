@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "gpl/client/project_layout.h"
 #include "gpl/core/text.h"
 
 namespace gpl::client {
@@ -40,18 +41,6 @@ bool wrote_to_shared_environment(std::string_view output) {
   });
 }
 
-/// Returns the part of `path` after STATE/attempts/ID/work or STATE/jobs/ID/work, or "".
-std::string_view path_in_job_directory(std::string_view path) {
-  constexpr std::string_view work = "/work/";
-  for (std::size_t at = path.find(work, 1); at != path.npos; at = path.find(work, at + 1)) {
-    const std::string_view parent = path.substr(0, path.rfind('/', at - 1));
-    if (parent.find("/gpl") != path.npos &&
-        (parent.ends_with("/attempts") || parent.ends_with("/jobs")))
-      return path.substr(at + work.size() - 1);
-  }
-  return {};
-}
-
 }  // namespace
 
 std::string python_failure_hint(std::string_view output, const JobSpec& spec) {
@@ -73,10 +62,9 @@ bool localize_tracebacks(std::string& text, const std::string& directory) {
     at += frame.size();
     const std::size_t end = text.find_first_of("\"\n", at);
     if (end == text.npos || !std::string_view(text).substr(end).starts_with("\", line ")) continue;
-    const std::string_view inside =
-        path_in_job_directory(std::string_view(text).substr(at, end - at));
-    const std::string local = directory + std::string(inside);
-    if (inside.empty() || ::access(local.c_str(), F_OK) != 0) continue;
+    const std::string_view path = std::string_view(text).substr(at, end - at);
+    const std::string local = path_at_home(path, directory);
+    if (path.find("/gpl") == path.npos || ::access(local.c_str(), F_OK) != 0) continue;
     text.replace(at, end - at, printable(local));
     has_changed = true;
   }

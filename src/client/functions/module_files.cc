@@ -9,6 +9,8 @@
 #include <utility>
 
 #include "client/environments/python_files.h"
+#include "gpl/artifact/project_files.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 
 namespace gpl::client {
@@ -37,12 +39,27 @@ void warn_of_skipped_package(const std::string& path, const Error& error, const 
                        counted(max_package_files, "file") + ". Exclude its data in .gplignore"));
 }
 
+std::vector<artifact::Entry> module_entries(artifact::Selection inside, const std::string& name,
+                                            const std::string& real, const struct stat& status) {
+  std::vector<artifact::Entry> entries;
+  entries.emplace_back(artifact::entry_of(name, status)).source = real;
+  for (artifact::Entry& entry : inside.entries) {
+    if (entry.path.find("__pycache__") != std::string::npos) continue;
+    if (entry.source.empty()) entry.source = real + "/" + entry.path;
+    entry.path.insert(0, name + "/");
+    entries.push_back(std::move(entry));
+  }
+  return entries;
+}
+
 }  // namespace
 
 void add_modules(artifact::Selection& selection, const std::vector<DataWish>& modules,
-                 const Voice& voice) {
+                 const JobSpec& spec, const Voice& voice) {
   if (modules.empty()) return;
-  std::vector<artifact::Entry>& entries = selection.entries;
+  const std::string top(
+      ancestor_of(spec.folder, *spec.omits_project_files ? 0 : project_levels(spec)));
+  std::vector<artifact::Entry> entries;
   std::set<std::string> parents;
   for (const DataWish& module : modules) {
     std::error_code missing;
@@ -56,12 +73,22 @@ void add_modules(artifact::Selection& selection, const std::vector<DataWish>& mo
       warn_of_skipped_package(module.path, inside.error(), voice);
       continue;
     }
-    entries.emplace_back(artifact::entry_of(module.name, status)).source = real;
-    for (artifact::Entry& entry : inside.value().entries) {
-      if (entry.path.find("__pycache__") != std::string::npos) continue;
-      if (entry.source.empty()) entry.source = real + "/" + entry.path;
-      entry.path.insert(0, module.name + "/");
-      entries.push_back(std::move(entry));
+    const std::filesystem::path path = module.path;
+    const bool is_in_project = top != spec.folder && path_inside(top, path.parent_path());
+    std::vector<artifact::Entry> files =
+        module_entries(std::move(inside).value(),
+                       is_in_project ? path.filename().string() : module.name, real, status);
+    if (is_in_project) {
+      // The module stays beside the files that it may read. The runner follows this link.
+      artifact::Entry& link = entries.emplace_back();
+      link.path = ancestor_of(module.name, 1);
+      link.type = artifact::EntryType::symlink;
+      link.link_target =
+          "../../" + relative_path(stored_path_at(spec.folder, path.parent_path().native()));
+      artifact::complete_selection(selection, spec.folder, {std::move(files), {}},
+                                   path.parent_path());
+    } else {
+      std::ranges::move(files, std::back_inserter(entries));
     }
     for (std::size_t end = 0; (end = module.name.find('/', end + 1)) != std::string::npos;)
       parents.insert(module.name.substr(0, end));
@@ -72,11 +99,13 @@ void add_modules(artifact::Selection& selection, const std::vector<DataWish>& mo
     entry.type = artifact::EntryType::directory;
     entry.mode = 0755;
   }
+  entries.insert(entries.begin(), selection.entries.begin(), selection.entries.end());
   std::ranges::stable_sort(entries, {}, &artifact::Entry::path);
   const auto same_path = [](const artifact::Entry& one, const artifact::Entry& other) {
     return one.path == other.path;
   };
   entries.erase(std::unique(entries.begin(), entries.end(), same_path), entries.end());
+  selection.entries = std::move(entries);
 }
 
 }  // namespace gpl::client

@@ -12,6 +12,6 @@ namespace gpl::client {
 /// package follows its own ignore rules. The call may not need a module, so one that is too large
 /// or unreadable is skipped with a warning.
 void add_modules(artifact::Selection& selection, const std::vector<DataWish>& modules,
-                 const Voice& voice);
+                 const JobSpec& spec, const Voice& voice);
 
 }  // namespace gpl::client

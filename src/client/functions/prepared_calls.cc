@@ -9,6 +9,7 @@
 
 #include "gpl/client/callers_python.h"
 #include "gpl/config/folders.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/posix/file_system.h"
 
 namespace gpl::client {
@@ -35,7 +36,8 @@ std::string parent_path_of(const std::string& path) {
 
 /// The job's .git is a copy that follows the real one.
 bool is_of_git_copy(const artifact::Entry& entry) {
-  return entry.path == ".git" || entry.path.starts_with(".git/");
+  const std::string_view path = split_level(entry.path).rest;
+  return path == ".git" || path.starts_with(".git/");
 }
 
 /// A watch that compares times also works on a file system of unknown kind.

@@ -8,6 +8,7 @@
 
 #include "client/environments/locked_python.h"
 #include "client/environments/python_files.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/file.h"
 
@@ -23,7 +24,9 @@ std::string source_of_staged(const SubmissionRequest& request, const std::string
   // A link to a system program, or a part of the Python environment, is the worker's own.
   std::error_code error;
   std::string real = std::filesystem::canonical(request.source + "/" + relative, error);
-  if (error || !path_inside(request.source, real) ||
+  if (error ||
+      !path_inside(std::string(ancestor_of(request.source, project_levels(request.job.spec))),
+                   real) ||
       (request.python && path_inside(request.python->environment.root, real)))
     return "";
   return real;

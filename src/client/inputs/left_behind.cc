@@ -6,8 +6,11 @@
 #include "client/environments/python_files.h"
 #include "gpl/client/job_choice.h"
 #include "gpl/client/job_log.h"
+#include "gpl/client/project_layout.h"
 #include "gpl/client/python_hints.h"
 #include "gpl/client/taken_files.h"
+#include "gpl/client/upload_check.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 
 namespace gpl::client {
@@ -42,24 +45,22 @@ std::vector<std::string> names_in_line(std::string_view line) {
 
 /// Relative paths that are there below `source`, those of the last line first.
 std::vector<std::string> paths_named(std::string_view words, const std::string& source) {
-  constexpr std::string_view copy = "/work/";
   std::vector<std::string> paths;
   const std::vector<std::string_view> lines = split(words, '\n');
   for (auto line = lines.rbegin(); line != lines.rend(); ++line) {
     const bool is_missing = says_missing(*line);
     for (std::string name : names_in_line(*line)) {
       if (!is_missing && name.find_first_of("/.") == name.npos) continue;
-      const std::size_t folder = std::min(name.find("/attempts/"), name.find("/jobs/"));
-      if (const std::size_t at = name.find(copy, folder); name.starts_with('/') && at != name.npos)
-        name.erase(0, at + copy.size());
+      if (const std::string home = path_at_home(name, source); !home.empty())
+        name = fs::path(home).lexically_normal().lexically_relative(source);
       name = fs::path(name).lexically_normal();
       if (name.ends_with('/')) name.pop_back();
       std::error_code none;
       // What was to be written needs its folder.
-      if (is_missing && !name.starts_with("..") && !fs::exists(fs::path(source) / name, none))
+      if (is_missing && !fs::exists(fs::path(source) / name, none))
         name = fs::path(name).parent_path();
-      if (!name.empty() && !name.starts_with('/') && (is_missing || !name.starts_with("..")) &&
-          fs::exists(fs::path(source) / name, none))
+      if (!split_level(name).rest.empty() && !name.starts_with('/') &&
+          (is_missing || !name.starts_with("..")) && fs::exists(fs::path(source) / name, none))
         paths.push_back(std::move(name));
     }
   }
@@ -91,15 +92,14 @@ std::string placed_elsewhere(std::string_view words, const std::string& source,
       const std::string origin = fs::weakly_canonical(fs::path(source) / wish.path, none);
       if (const auto below = path_inside(origin, fs::weakly_canonical(path, none)))
         return path + " is a path on this machine. --data placed it at " +
-               shell_words({wish.name + *below}) +
+               shell_words({relative_path(wish.name) + *below}) +
                " in the job's directory, so use that relative path";
     }
-    const std::string below = path_inside(source, path).value_or("");
-    if (!below.empty() &&
-        std::ranges::binary_search(selection.entries, below.substr(1), {}, &artifact::Entry::path))
+    const std::string stored = stored_path_at(source, path);
+    if (std::ranges::binary_search(selection.entries, stored, {}, &artifact::Entry::path))
       return path +
              " is a path on this machine. The job runs in a copy of this directory, so use " +
-             "the relative path " + shell_words({below.substr(1)});
+             "the relative path " + shell_words({relative_path(stored)});
   }
   return "";
 }
@@ -120,28 +120,50 @@ std::string size_words(const fs::path& path) {
   return format_file_size(bytes);
 }
 
+std::string format_ignored_hint(const fs::path& source, const artifact::Ignored& left) {
+  const std::string path = relative_path(left.path);
+  return path + (left.is_folder ? "/" : "") + " was not copied to the job (" +
+         size_words(source / path) + ", ignored by " + left.rule + "). Add it with --stage " +
+         shell_words({path}) + ", or with --data " +
+         shell_words({path.find('/') != std::string::npos ? path + "=" + path : path}) +
+         " to cache it for later runs";
+}
+
+std::string format_parent_hint(const fs::path& source, const std::string& stored,
+                               const JobSpec& spec) {
+  const std::string path = relative_path(stored);
+  return path + " was not copied to the job (" + size_words(source / path) +
+         ", outside the current directory). " +
+         (*spec.layout ? "Add it with --stage " + shell_words({path})
+                       : "Run from a parent directory");
+}
+
 }  // namespace
 
 std::string left_behind(std::string_view last_words, const std::string& source,
-                        const artifact::Selection& selection, const std::vector<DataWish>& data) {
-  for (const std::string& path : paths_named(last_words, source)) {
-    if (path.starts_with("../"))
-      return path + " was not copied to the job (" + size_words(fs::path(source) / path) +
-             ", outside the current directory). Run from a parent directory, or add it with "
-             "--data " +
-             shell_words({path});
-    if (std::ranges::binary_search(selection.entries, path, {}, &artifact::Entry::path)) continue;
-    for (const artifact::Ignored& left : selection.ignored) {
-      if (!(path + "/").starts_with(left.path + "/")) continue;
-      const bool is_deep = left.path.find('/') != std::string::npos;
-      return left.path + (left.is_folder ? "/" : "") + " was not copied to the job (" +
-             size_words(fs::path(source) / left.path) + ", ignored by " + left.rule +
-             "). Add it with --stage " + shell_words({left.path}) + ", or with --data " +
-             shell_words({is_deep ? left.path + "=" + left.path : left.path}) +
-             " to cache it for later runs";
-    }
+                        const artifact::Selection& selection, const std::vector<DataWish>& data,
+                        const JobDescription& job) {
+  const bool same_path = *job.requirement.same_path;
+  std::string words(last_words);
+  // With --same-path, the job reports the paths of this machine.
+  if (same_path)
+    for (const std::string& path : missing_absolute_paths(last_words))
+      if (path_inside(project_top(source), path))
+        words += "\nmissing: '" + fs::path(path).lexically_relative(source).string() + "'";
+  for (const std::string& named : paths_named(words, source)) {
+    const std::string path = staged_path_of(source, named);
+    if (path.empty() ||
+        std::ranges::binary_search(selection.entries, path, {}, &artifact::Entry::path))
+      continue;
+    const auto covers = [&](const std::string& top) { return (path + "/").starts_with(top + "/"); };
+    if (std::ranges::any_of(data, covers, &DataWish::name) ||
+        std::ranges::any_of(selection.notes, covers, &artifact::Note::path))
+      continue;
+    const auto left = std::ranges::find_if(selection.ignored, covers, &artifact::Ignored::path);
+    if (left != selection.ignored.end()) return format_ignored_hint(source, *left);
+    if (is_above(path)) return format_parent_hint(source, path, job.spec);
   }
-  return placed_elsewhere(last_words, source, data, selection);
+  return same_path ? "" : placed_elsewhere(last_words, source, data, selection);
 }
 
 void say_left_behind(Session& session, JobId id, const Voice& voice) {
@@ -170,7 +192,8 @@ void say_left_behind(Session& session, JobId id, const Voice& voice) {
   for (const std::string& text : spec.data)
     if (const Result<DataWish> wish = parse_data(text); wish.ok()) data.push_back(wish.value());
   for (const DataWish& wish : data) (void)add_data(selection.value(), wish.path, wish.name);
-  if (const std::string line = left_behind(words, spec.folder, selection.value(), data);
+  if (const std::string line =
+          left_behind(words, spec.folder, selection.value(), data, *job.description);
       !line.empty())
     voice.say(line);
 }

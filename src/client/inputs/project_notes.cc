@@ -38,6 +38,15 @@ void say_once(const std::string& project, const std::vector<std::string>& lines,
   write_project_note(path, "");
 }
 
+std::string read_note(const std::string& project, const std::string& subject) {
+  constexpr std::size_t max_bytes = std::size_t{16} << 20U;
+  return posix::read_file_at(AT_FDCWD, project_note_path(project, subject), max_bytes).value_or("");
+}
+
+void write_note(const std::string& project, const std::string& subject, const std::string& text) {
+  write_project_note(project_note_path(project, subject), text);
+}
+
 void record_accepted_link(const std::string& project, const std::string& link,
                           const std::string& target) {
   if (!is_accepted_link(project, link, target))

@@ -25,9 +25,11 @@
 #include "gpl/client/job_choice.h"
 #include "gpl/client/job_grid.h"
 #include "gpl/client/job_platform.h"
+#include "gpl/client/project_layout.h"
 #include "gpl/client/taken_files.h"
 #include "gpl/client/upload_check.h"
 #include "gpl/core/job_kind.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
@@ -153,6 +155,7 @@ Status upload_with_retries(Session& session, const std::function<Status()>& uplo
 
 Result<Submission> Submission::begin(Session& session, SubmissionRequest request,
                                      const Voice& voice) {
+  if (Status chosen = choose_layout(request, &session, voice); !chosen.ok()) return chosen.error();
   JobDescription checked = request.job;
   if (!request.attachments.empty())
     checked.tree = ContentId(Digest::size_bytes, '\0');  // it will have one
@@ -181,6 +184,8 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
                     voice);
   if (Status taken = submission.take_data(session, voice); !taken.ok())
     return std::move(taken).error();
+  announce_left_out(submission.request_, submission.selection_, voice);
+  notice_project_path(submission.request_, submission.selection_, voice);
   if (Status fitted = allow_for_older_peers(session, submission.request_.job.spec, voice);
       !fitted.ok())
     return std::move(fitted).error();
@@ -215,8 +220,8 @@ Status Submission::take_data(Session& session, const Voice& voice) {
     const Result<std::optional<ChosenJob>> chosen =
         find_producer(session, request_.job, wish, voice);
     if (!chosen.ok())
-      return Error{chosen.error().code,
-                   "--data " + wish.job + ":" + wish.path + ": " + chosen.error().message};
+      return Error{chosen.error().code, "--data " + wish.job + ":" + relative_path(wish.path) +
+                                            ": " + chosen.error().message};
     if (!chosen.value()) {
       request_.job.spec.data.pop_back();
       continue;
@@ -274,7 +279,7 @@ Status Submission::download_data(Session& session, const wire::JobSummary& produ
     return Error{Code::not_found, "--data: job " + wish.job + ": " + files.value().lacking()};
   std::vector<artifact::Entry> wanted = files.value().entries();
   std::erase_if(wanted, [&](const artifact::Entry& file) {
-    return file.path != wish.path && !file.path.starts_with(wish.path + "/");
+    return !(file.path + "/").starts_with(relative_path(wish.path) + "/");
   });
   if (wanted.empty()) {
     return Error{
@@ -293,7 +298,7 @@ Status Submission::download_data(Session& session, const wire::JobSummary& produ
     return Error{Code::io,
                  "--data: " + first.entry.path + " of job " + wish.job + " " + first.reason};
   }
-  return add_data(selection_, target + "/" + wish.path, wish.name);
+  return add_data(selection_, target + "/" + enclosed_path(wish.path), wish.name);
 }
 
 Status Submission::make_temp_folder() {
@@ -337,8 +342,9 @@ Status Submission::take_python() {
   if (Status made = make_temp_folder(); !made.ok()) return made;
   const bool has_copy =
       request_.job.spec.staging == StagingMode::none || !is_home_or_root(request_.source);
-  Result<std::vector<artifact::Entry>> files = python_files(
-      *request_.python, has_copy ? request_.source : "", selection_.ignored, temp_->path());
+  Result<std::vector<artifact::Entry>> files =
+      python_files(*request_.python, has_copy ? request_.source : "", selection_.ignored,
+                   temp_->path(), selection_.packages);
   if (!files.ok())
     return Error{files.error().code, "cannot upload the Python environment " +
                                          python->environment.name + ": " + files.error().message +

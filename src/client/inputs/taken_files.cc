@@ -12,7 +12,10 @@
 #include <map>
 #include <utility>
 
+#include "gpl/artifact/placed_entries.h"
 #include "gpl/client/job_choice.h"
+#include "gpl/client/project_layout.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/probe/machine.h"
@@ -36,7 +39,7 @@ bool same_folder(const std::string& one, const std::string& other) {
 
 std::string sentence(const artifact::Note& note) {
   const bool left_out = note.kind == artifact::Note::Kind::left_out;
-  const std::string subject = note.path == "." ? "directory '.'" : note.path;
+  const std::string subject = note.path == "." ? "directory '.'" : relative_path(note.path);
   return (left_out ? "not staged: " : "") + subject + " " + note.reason;
 }
 
@@ -84,10 +87,11 @@ Status clear(Entries& entries, const std::string& name) {
     const auto [at, fresh] = entries.try_emplace(above, folder_entry(above, 0755));
     // Such a link would lead nowhere on another machine.
     if (const std::string& target = at->second.link_target;
-        target.starts_with('/') || (std::filesystem::path(above).parent_path() / target)
-                                       .lexically_normal()
-                                       .string()
-                                       .starts_with("../"))
+        target.starts_with('/') ||
+        (std::filesystem::path(split_level(above).rest).parent_path() / target)
+            .lexically_normal()
+            .string()
+            .starts_with("../"))
       at->second = folder_entry(above, 0755);
     if (at->second.type != EntryType::directory) {
       std::string words = "--data: " + above;
@@ -163,6 +167,11 @@ Result<DataWish> parse_data(std::string_view text, const std::string& directory)
   wish.name = is_named ? without_slashes(path.substr(equals + 1))
                        : std::string_view(wish.path).substr(wish.path.rfind('/') + 1);
   if (wish.name.starts_with("./")) wish.name.erase(0, 2);
+  if (const std::string stored = job_path_of(wish.name);
+      is_named && !artifact::is_scaffolding(stored))
+    wish.name = stored;
+  if (!wish.job.empty())
+    wish.path = wish.path.starts_with('/') ? job_path_of(wish.path) : stored_path(wish.path);
   if (wish.path.empty()) {
     return Error{Code::invalid, "--data '" + std::string(text) + "': the path is empty"};
   }
@@ -240,7 +249,8 @@ Status add_attachments(artifact::Selection& selection, const attempt::Attachment
   }
   for (const auto& [name, bytes] : attachments) {
     const std::string path = temp->path() + name.substr(name.rfind('/'));
-    const posix::Fd file(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+    const posix::Fd file(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
+                                name.starts_with(".git/") ? 0700 : 0600));
     if (!file.valid()) return posix::io_error("cannot create " + path);
     if (Status written = posix::write_all(file.get(), bytes); !written.ok()) return written;
     if (Status added = add_data(selection, path, name); !added.ok()) return added;
@@ -258,28 +268,6 @@ void say_notes(const std::vector<artifact::Note>& notes, const Voice& voice) {
 
 std::shared_ptr<artifact::GitListing> begin_listing(const std::string& source) {
   return is_home_or_root(source) ? nullptr : artifact::GitListing::begin(source);
-}
-
-Result<artifact::Selection> select_files(const JobSpec& spec, const std::string& source,
-                                         std::shared_ptr<artifact::GitListing> listing,
-                                         const Voice& voice, std::vector<std::string> never) {
-  if (spec.staging == StagingMode::none) return artifact::Selection();
-  artifact::SelectionOptions options;
-  options.always = spec.stage;
-  options.never = std::move(never);
-  for (const WorkerData& data : worker_data_of(spec))
-    if (!data.name.empty()) options.never.push_back(data.name);
-  options.listing = std::move(listing);
-  options.only_always = is_home_or_root(source);
-  if (options.only_always && spec.stage.empty()) {
-    voice.say(
-        "the job runs in an empty directory, because gpl does not copy a home or root directory (" +
-        source + "). Add files with --stage PATH, or run from a project directory");
-  }
-  Result<artifact::Selection> selection = artifact::select(source, options);
-  if (selection.ok())
-    if (Status added = add_worker_links(selection.value(), spec); !added.ok()) return added.error();
-  return selection;
 }
 
 bool is_home_or_root(const std::string& folder) {

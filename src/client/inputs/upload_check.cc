@@ -12,6 +12,7 @@
 #include "gpl/client/callers_python.h"
 #include "gpl/client/project_notes.h"
 #include "gpl/config/project_file.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/locked_environment.h"
 #include "gpl/probe/pixi_project.h"
 
@@ -55,6 +56,13 @@ class UploadCheck {
                              : Origin{source_ / spec.command.front(), Trust::typed});
     }
     Origins origins = {{"", {source_, Trust::found}}};
+    for (std::size_t level = 1; level <= depth_of(layout_of(spec).directory); ++level)
+      origins[stored_path(level, "")] = {std::string(ancestor_of(source_.native(), level)) + "/",
+                                         Trust::found};
+    for (const std::string& path : spec.stage)
+      if (const std::string stored = staged_path_of(source_, path);
+          !split_level(stored).rest.empty() && !request_.skips_directory)
+        origins[stored] = named("stage", path);
     for (const DataWish& module : request_.modules)
       origins[module.name] = {source_ / module.path, Trust::found};
     if (request_.python) add_declared(".gpl/sources/", request_.python->sources, origins);

@@ -9,6 +9,7 @@
 #include <climits>
 #include <csignal>
 #include <cstdlib>
+#include <map>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -21,10 +22,12 @@
 #include "client/local/local_cards.h"
 #include "client/services/local_forward.h"
 #include "gpl/artifact/materialise.h"
+#include "gpl/artifact/placed_entries.h"
 #include "gpl/artifact/write_gate.h"
 #include "gpl/attempt/device_ledger.h"
 #include "gpl/client/callers_python.h"
 #include "gpl/client/left_behind.h"
+#include "gpl/client/project_layout.h"
 #include "gpl/client/python_hints.h"
 #include "gpl/client/run_folders.h"
 #include "gpl/client/taken_files.h"
@@ -34,6 +37,7 @@
 #include "gpl/posix/clock.h"
 #include "gpl/posix/crash_report.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/mount_namespace.h"
 #include "gpl/posix/signals.h"
 #include "gpl/probe/conda_environment.h"
 #include "gpl/probe/container_runtimes.h"
@@ -93,6 +97,7 @@ PeerOffer offer_for(const Requirement& requirement, const config::Configuration&
              *requirement.image) {
     offer.host = probe::host_facts(probe::SystemRoot());
   }
+  offer.host.can_mount = *requirement.same_path && posix::can_create_mounts();
   if (*requirement.image) find_runtime(requirement, configuration, offer);
   // A refusal names one that can drive the GPU.
   if (requirement.wants_environment() || (requirement.python && requirement.gpus > 0 &&
@@ -174,6 +179,10 @@ class Workplace {
     for (const DataWish& wish : request_.data)
       if (made.ok()) made = add_data(selection.value(), wish.path, wish.name);
     if (made.ok()) made = check_unstaged_data(request_.job.spec, request_.data, selection.value());
+    if (made.ok()) {
+      announce_left_out(request_, selection.value(), voice_);
+      notice_project_path(request_, selection.value(), voice_);
+    }
     std::optional<attempt::TempFolder> temp;
     if (made.ok()) made = add_attachments(selection.value(), request_.attachments, temp);
     if (made.ok()) made = copy(std::move(selection).value());
@@ -207,19 +216,44 @@ class Workplace {
   }
 
   Status copy(artifact::Selection selection) {
+    const std::string& directory = layout_of(request_.job.spec).directory;
+    if (Status made = run_->folder.make_directory(directory); !made.ok()) return made;
+    if (Status noted = run_->folder.write_layout(); !noted.ok()) return noted;
     if (!selection.entries.empty() &&
         (request_.job.spec.staging == StagingMode::copy || !request_.attachments.empty())) {
-      Result<artifact::Materialised> made =
-          artifact::materialise(request_.source, selection.entries, run_->folder.work_path(),
-                                [this] { return is_interrupted(); });
-      if (!made.ok()) return std::move(made).error();
-      staged_.entries = std::move(made.value().entries);
-      selection.notes.insert(selection.notes.end(), made.value().notes.begin(),
-                             made.value().notes.end());
+      std::map<std::size_t, std::vector<artifact::Entry>> levels;
+      for (artifact::Entry& entry : selection.entries) {
+        if (artifact::is_scaffolding(entry.path)) continue;
+        const std::size_t level = split_level(entry.path).level;
+        if (level > 0) entry.path.erase(0, entry.path.find('/') + 1);
+        levels[level].push_back(std::move(entry));
+      }
+      for (const auto& [level, entries] : levels)
+        if (Status copied = copy_level(level, entries, selection.notes); !copied.ok())
+          return copied;
+      if (levels.size() > 1) std::ranges::sort(staged_.entries, {}, &artifact::Entry::path);
     }
     say_notes(selection.notes, voice_);
+    staged_.notes = std::move(selection.notes);
     staged_.ignored = std::move(selection.ignored);
     return run_->folder.write_staged({});
+  }
+
+  Status copy_level(std::size_t level, const std::vector<artifact::Entry>& entries,
+                    std::vector<artifact::Note>& notes) {
+    const std::string target =
+        run_->folder.work_path() + "/" +
+        std::string(ancestor_of(layout_of(request_.job.spec).directory, level));
+    Result<artifact::Materialised> made = artifact::materialise(
+        request_.source, entries, target, [this] { return is_interrupted(); });
+    if (!made.ok()) return std::move(made).error();
+    for (artifact::Entry& entry : made.value().entries) {
+      entry.path = stored_path(level, entry.path);
+      staged_.entries.push_back(std::move(entry));
+    }
+    for (const artifact::Note& note : made.value().notes)
+      notes.push_back({note.kind, stored_path(level, note.path), note.reason});
+    return success();
   }
 
   RunFolders& runs_;
@@ -317,7 +351,8 @@ bool differs_from_source(const artifact::Entry& file, const std::string& work,
                          const std::string& source) {
   const std::string original = file.source.empty() ? source + "/" + file.path : file.source;
   const auto was = posix::read_file_at(AT_FDCWD, original, file.size_bytes);
-  const auto is = posix::read_file_at(AT_FDCWD, work + "/" + file.path, file.size_bytes);
+  const auto is =
+      posix::read_file_at(AT_FDCWD, work + "/" + relative_path(file.path), file.size_bytes);
   struct stat status;
   return was.ok() && is.ok() && was.value() != is.value() &&
          ::stat(original.c_str(), &status) == 0 && posix::mtime_ns(status) == file.mtime_ns;
@@ -341,9 +376,11 @@ Results settle(const RunFolders& runs, const RunFolders::Run& run, const Submiss
     if (!mark.ok()) return fail(mark.error());
     const std::int64_t began_ns = mark.value() ? mark.value()->changed_ns : 0;
     const auto rewritten = [&](const artifact::Entry& file) {
-      return differs_from_source(file, run.folder.work_path(), request.source);
+      return differs_from_source(file, run.folder.work_path() + "/" + layout_of(spec).directory,
+                                 request.source);
     };
-    if (const auto made = run.folder.collect({began_ns, &staged, rewritten}); !made.ok())
+    if (const auto made = run.folder.collect({began_ns, &staged, rewritten}, layout_of(spec));
+        !made.ok())
       return fail(made.error());
     Result<std::vector<artifact::Entry>> files = run.folder.files();
     if (!files.ok()) return fail(files.error());
@@ -421,6 +458,7 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
   if (request.forward)
     if (Status opened = forward.open(*request.forward, request.job.spec); !opened.ok())
       return std::move(opened).error();
+  if (Status chosen = choose_layout(request, nullptr, voice); !chosen.ok()) return chosen.error();
   if (Status settled = settle_lock(request); !settled.ok()) return std::move(settled).error();
   add_lock_if_incomplete(
       request, [](const Requirement&) { return true; }, voice);
@@ -454,6 +492,7 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
   if (ready.ok()) {
     order.job = place.run().job;
     order.description.spec.env = request.job.spec.env;
+    order.description.spec.layout = request.job.spec.layout;
     // scontrol must not take this run's number for that of a job in the cluster.
     if (*request.job.spec.batch) order.description.spec.env.push_back({"GPL_BATCH_IS_LOCAL", "1"});
     ready = place.run().folder.write_order(order, {temp_folder, std::nullopt});
@@ -493,8 +532,8 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
                                  : "";
     if (!hint.empty()) voice.say(hint);
     if (report.exit_status != 0 && hint.empty() && request.job.spec.staging == StagingMode::copy)
-      if (const std::string line =
-              left_behind(attempt.last_words(), request.source, place.staged(), request.data);
+      if (const std::string line = left_behind(attempt.last_words(), request.source, place.staged(),
+                                               request.data, request.job);
           !line.empty())
         voice.say(line);
   }

@@ -35,7 +35,7 @@ Result<std::shared_ptr<attempt::JobCache>> build_locally(const SubmissionRequest
   const attempt::CachedEnvironment environment(cache.value()->path(), *locked);
   Status built = success();
   if (!environment.is_complete()) {
-    voice.say("building the environment from " + locked->file);
+    voice.say("building the environment from " + relative_path(locked->file));
     built = environment.build(request.source, local_build_variables(request), voice.is_quiet());
   }
   Requirement& requirement = order.description.requirement;
@@ -47,8 +47,8 @@ Result<std::shared_ptr<attempt::JobCache>> build_locally(const SubmissionRequest
       if (wish.backend && requirement.gpus > 0) requirement.kind = wish.backend;
     return cache;
   }
-  const std::string failure = "cannot build the environment from " + locked->file + " on " +
-                              probe::host_name() + ": " + built.error().message;
+  const std::string failure = "cannot build the environment from " + relative_path(locked->file) +
+                              " on " + probe::host_name() + ": " + built.error().message;
   if (!requirement.python) return Error{built.error().code, failure};
   voice.say("warning: " + failure + ". The job uses " + requirement.python->environment.name);
   *requirement.locked = {};

@@ -205,7 +205,8 @@ Status RunFolders::finish_killed(const Run& run) const {
   const Result<std::optional<attempt::StagedMark>> staged = run.folder.staged();
   if (!staged.ok()) return staged.error();
   if (has_order && staged.value()) {
-    const Result<bool> collected = run.folder.collect({staged.value()->changed_ns, nullptr});
+    const Result<bool> collected =
+        run.folder.collect({staged.value()->changed_ns, nullptr}, run.folder.read_layout());
     if (!collected.ok()) return collected.error();
   }
   const Result<std::vector<artifact::Entry>> files = run.folder.files();
@@ -274,13 +275,15 @@ std::vector<KeptRun> RunFolders::running() const {
     const auto order = folder.value().read_order();
     const auto mark = folder.value().staged();
     if (!order.ok() || !mark.ok() || !mark.value()) continue;
-    auto made =
-        artifact::made_files(folder.value().work_path(), {mark.value()->changed_ns, nullptr});
+    const JobSpec& spec = order.value().description.spec;
+    auto made = artifact::made_files(
+        folder.value().work_path(), {mark.value()->changed_ns, nullptr}, layout_of(spec).directory);
     if (!made.ok()) continue;
     KeptRun& run = all.emplace_back();
     run.job = job;
     run.command = order.value().description.spec.command;
-    run.files_path = folder.value().work_path();
+    run.source_folder = spec.folder;
+    run.files_path = folder.value().work_path() + "/" + layout_of(spec).directory;
     run.started_ms = mark.value()->changed_ns / 1'000'000;
     run.files = std::move(made.value().files);
   }

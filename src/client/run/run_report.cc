@@ -124,14 +124,16 @@ Results bring_results(
   for (artifact::Entry& entry : made) entry.path = relative_path(entry.path);
   const artifact::UnnamedEnvironments environments(made, spec.outputs);
   results.environments = environments.roots();
+  const artifact::PathPatterns declared(with_equivalent_patterns(spec.outputs));
   for (artifact::Entry& entry : made) {
     if (environments.contains(entry.path)) continue;
-    const bool named = matches_any(spec.outputs, entry.path);
+    const bool named = declared.matches(entry.path);
     (named ? wanted : results.kept).push_back(std::move(entry));
   }
   for (const std::string& pattern : spec.outputs) {
+    const artifact::PathPatterns spellings(with_equivalent_patterns({pattern}));
     const bool found = std::any_of(wanted.begin(), wanted.end(), [&](const artifact::Entry& entry) {
-      return matches_any({pattern}, entry.path);
+      return spellings.matches(entry.path);
     });
     if (!found && !failed_to_start && !(spec.calls && is_value_path(pattern)))
       voice.say("--out '" + relative_path(pattern) + "' matches no new or changed file");
@@ -198,6 +200,7 @@ artifact::Sparing sparing_for_out(JobId job, const std::string& selector, Instan
                                   std::vector<std::string> typed_patterns,
                                   const std::string& target) {
   artifact::Sparing sparing = sparing_of(job, taken_at);
+  own_patterns = with_equivalent_patterns(std::move(own_patterns));
   if (std::ranges::any_of(own_patterns, is_above))
     sparing.parents.project_levels = project_levels_above(target);
   sparing.links = {follows_links, std::move(own_patterns),

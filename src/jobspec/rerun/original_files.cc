@@ -6,6 +6,7 @@
 
 #include "gpl/client/callers_python.h"
 #include "gpl/client/provenance.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "jobspec/option_values.h"
 
@@ -23,10 +24,10 @@ Error needs_current_files(const std::string& subject) {
 Status anchor_new_files(JobRequest& request, const JobSpec& old,
                         const std::filesystem::path& here) {
   for (const std::string& path : request.options.all("stage")) {
-    const std::string name = plain_path((here / path).lexically_normal().lexically_relative(here));
-    if (!lies_in_a_folder(name))
-      return Error{Code::invalid,
-                   "--stage " + in_quotes(path) + " is not inside the current directory"};
+    const std::string name = client::staged_path_of(here, path);
+    if (const auto [level, rest] = split_level(name); rest.empty() || level > project_levels(old))
+      return Error{Code::invalid, "--stage " + in_quotes(path) +
+                                      " is not inside the current directory or its project"};
     request.data.push_back({"", path, name});
   }
   request.job.spec.stage = old.stage;
@@ -47,6 +48,8 @@ Result<client::SubmissionRequest> request_for_additions(JobRequest request,
       return Error{Code::unsupported, "secrets are deleted when a job ends. Pass --secret " +
                                           printable(secret) + " again"};
   if (spec.staging != old.staging) return needs_current_files("--no-stage");
+  if (spec.omits_project_files != old.omits_project_files)
+    return needs_current_files("--no-project-files");
   if (Status anchored = anchor_new_files(request, old, around.here); !anchored.ok())
     return anchored.error();
   if (!original.is_own) spec.data = spec.stage = {};
@@ -80,7 +83,8 @@ std::vector<std::string> paths_replaced_by(const JobRequest& request,
   for (const client::DataWish& wish : additions.data) paths.push_back(wish.name);
   for (const std::string& text : request.options.all("worker-data"))
     paths.push_back(parse_worker_data(text).name);
-  if (request.options.has("no-git")) paths.emplace_back(".git");
+  if (request.options.has("no-git"))
+    paths.push_back(stored_path(project_levels(request.job.spec), ".git"));
   if (request.options.has("image") ||
       (request.options.has("environment") && !*request.job.requirement.image))
     paths.emplace_back(ContainerImage::staged_path);

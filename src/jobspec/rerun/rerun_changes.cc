@@ -136,8 +136,8 @@ Status merge_checkpoint(JobDescription& job, const JobDescription& old,
   if (!old.checkpoint) return success();
   const CheckpointWish given = std::exchange(*job.checkpoint, *old.checkpoint);
   if (*old.checkpoint->resumes && given.folder != old.checkpoint->folder)
-    return Error{Code::invalid,
-                 "--resume needs the job's own --checkpoint, " + in_quotes(old.checkpoint->folder)};
+    return Error{Code::invalid, "--resume needs the job's own --checkpoint, " +
+                                    in_quotes(relative_path(old.checkpoint->folder))};
   job.checkpoint->folder = given.folder;
   if (changes.has("checkpoint-every")) job.checkpoint->every = given.every;
   return success();

@@ -59,6 +59,7 @@ Result<JobRequest> original_request(client::Session& session, const Rerun& rerun
     if (Status found = slurm::require_shared_directory(job.spec); !found.ok()) return found.error();
   // Submission finds the rest again.
   job.tree.clear();
+  *job.spec.layout = {};
   if (std::erase_if(job.spec.env, [](const EnvironmentVariable& each) {
         return each.name.starts_with("GPL_GIT_");
       }) == 0)

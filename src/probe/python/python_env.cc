@@ -16,7 +16,9 @@
 #include "gpl/core/requirement.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
+#include "gpl/posix/file.h"
 #include "gpl/posix/spawn.h"
+#include "gpl/probe/lock_file.h"
 #include "gpl/probe/machine.h"
 #include "probe/devices/probe_process.h"
 #include "probe/devices/system_root.h"
@@ -302,6 +304,19 @@ std::optional<LocalPython> read_python(const std::string& path, const Environmen
 }
 
 /// Somebody else's, in a folder above that all may write to, is not for this user to run.
+/// The members of a uv workspace share the environment beside its lock file, which lists them.
+static bool is_workspace_member(const SystemRoot& root, const std::string& directory) {
+  for (std::string top = directory; top.starts_with('/'); top.resize(top.rfind('/'))) {
+    const auto text = posix::read_file_at(AT_FDCWD, root.on_disk(top + "/uv.lock"),
+                                          top == directory ? 0 : max_lock_file_bytes);
+    if (!text.ok() && text.error().code == Code::not_found) continue;
+    return text.ok() && top != directory &&
+           std::ranges::count(parse_uv_lock(text.value()).packages,
+                              directory.substr(top.size() + 1), &LockedPackage::path) > 0;
+  }
+  return false;
+}
+
 std::string project_venv(const EnvironmentSearch& search) {
   const SystemRoot root(search.system_root);
   for (std::string folder = search.folder; folder.starts_with('/');
@@ -312,7 +327,7 @@ std::string project_venv(const EnvironmentSearch& search) {
         ::stat(root.on_disk(folder + "/.venv/pyvenv.cfg").c_str(), &status) == 0 &&
         (status.st_uid == ::geteuid() || status.st_uid == 0))
       return folder + "/.venv";
-    if (is_project) break;
+    if (is_project && !is_workspace_member(root, folder)) break;
   }
   return "";
 }

@@ -1,0 +1,43 @@
+#pragma once
+
+#include <string>
+
+#include "gpl/client/submission.h"
+
+namespace gpl::client {
+
+/// How many levels the project's top lies above `directory`, the current one.
+std::size_t find_project_levels(const std::string& directory);
+
+/// Returns the stored form of a path or pattern that the user gave for a place in the job. That may
+/// climb, or be absolute inside the project. Any other text is returned as it is.
+std::string job_path_of(const std::string& text);
+
+/// How many levels above the current directory the options of a request reach.
+std::size_t reach_of_files(const SubmissionRequest& request);
+
+/// Sets JobSpec::layout, unless the cluster is still being upgraded and no option needs one.
+/// `session` is null for a local run. Call this before files or a lock file are chosen.
+Status choose_layout(SubmissionRequest& request, Session* session, const Voice& voice);
+
+/// Adds the editable installs and local packages that lie elsewhere in the project, in their
+/// places. Unlike the rest of the project, they come with their untracked files, such as a new
+/// module.
+void add_project_packages(artifact::Selection& selection, const SubmissionRequest& request,
+                          const Voice& voice);
+/// The same for a later selection, with the packages of the last session from that directory.
+void add_session_packages(artifact::Selection& selection, const JobDescription& job);
+
+/// Searches the command, the variables and the selected files for the project's absolute path, and
+/// completes the layout. May add an attachment.
+void notice_project_path(SubmissionRequest& request, const artifact::Selection& selection,
+                         const Voice& voice);
+
+/// Names the data and settings that stay behind, unless they are the same as in the last job.
+void announce_left_out(const SubmissionRequest& request, const artifact::Selection& selection,
+                       const Voice& voice);
+
+/// Returns the path on this machine for a path in the copy of a job from `directory`, or "".
+std::string path_at_home(std::string_view path, const std::string& directory);
+
+}  // namespace gpl::client

@@ -1,0 +1,196 @@
+// Finds what in a job contains the absolute path of its project.
+#include <algorithm>
+#include <cstdlib>
+#include <cstring>
+#include <filesystem>
+
+#include "client/environments/python_files.h"
+#include "gpl/artifact/git_copy.h"
+#include "gpl/artifact/path_search.h"
+#include "gpl/client/project_layout.h"
+#include "gpl/client/project_notes.h"
+#include "gpl/core/bytes.h"
+#include "gpl/core/grid.h"
+#include "gpl/core/job_paths.h"
+
+namespace gpl::client {
+namespace {
+
+constexpr std::uint64_t max_path_search_bytes = std::uint64_t{256} << 20U;
+constexpr std::uint64_t min_path_search_cost_bytes = 4096;
+constexpr std::uint64_t min_remembered_cost_bytes = 16 * min_path_search_cost_bytes;
+constexpr int max_unpacked_files = 64;
+constexpr int max_unpacked_archives = 4;
+
+// The bits of a finding.
+constexpr std::uint64_t names_project = 1;
+constexpr std::uint64_t names_git_wrapper = 2;
+constexpr std::uint64_t finding_bits = names_project | names_git_wrapper;
+
+constexpr std::string_view git_stub = R"sh(#!/bin/sh
+PATH=$(printf %s "$PATH" | tr : '\n' | grep -v 'mirror/bin/*$' | paste -s -d : -) exec git "$@"
+)sh";
+
+class PathUsers {
+ public:
+  explicit PathUsers(const SubmissionRequest& request)
+      : request_(request), top_(ancestor_of(request.source, project_levels(request.job.spec))) {
+    // gpl already leads the paths of an environment to the job's own.
+    const std::string root =
+        request.python ? request.python->environment.root : request.conda_prefix;
+    if (root.starts_with(top_ + "/")) environment_ = root;
+    const char* shown = std::getenv("PWD");
+    const std::string alias(
+        ancestor_of(shown != nullptr ? shown : "", project_levels(request.job.spec)));
+    if (std::error_code missing; alias != top_ && alias.starts_with('/') &&
+                                 std::filesystem::equivalent(alias, top_, missing))
+      alias_ = alias;
+  }
+
+  void search_options() {
+    const JobSpec& spec = request_.job.spec;
+    std::string command =
+        joined({spec.command.begin() + (*spec.batch ? 1 : 0), spec.command.end()}, "\n");
+    for (const auto& [path, bytes] : request_.attachments) command.append("\n").append(bytes);
+    if (const Grid* grid = grid_of(request_.job))
+      for (const GridAxis& axis : grid->axes) command += "\n" + joined(axis.values, "\n");
+    if (!spec.calls) add(*spec.batch ? "the batch script" : "the command", find_in(command));
+    for (const auto& [name, value] : spec.env)
+      if (name != "PYTHONPATH" && name != "PWD" && name != "OLDPWD" && !name.starts_with("GPL_"))
+        add("the variable " + name, find_in(value));
+  }
+
+  void search_files(const std::vector<artifact::Entry>& entries) {
+    const std::string subject = "paths " + top_ + " " + environment_ + " " + alias_;
+    const std::string note = read_note(request_.source, subject);
+    for (std::size_t at = 0; at + sizeof(std::uint64_t) <= note.size(); at += sizeof(std::uint64_t))
+      known_.push_back(read_big_endian<std::uint64_t>(note, at));
+    // Data must not use up the budget before the directory's own files.
+    for (const bool is_own : {true, false})
+      for (const artifact::Entry& entry : entries)
+        if (entry.source.empty() == is_own && !is_generated(entry.path)) search_entry(entry);
+    if (read_bytes_ < min_remembered_cost_bytes && unpacked_files_ + unpacked_archives_ == 0)
+      return;
+    std::ranges::sort(current_);
+    std::string text;
+    for (const std::uint64_t each : current_) append_big_endian(text, each);
+    write_note(request_.source, subject, text);
+  }
+
+  bool uses_git_wrapper() const { return uses_git_wrapper_; }
+
+  /// Returns "" if nothing contains the path.
+  std::string format_warning() const {
+    constexpr std::size_t max_named = 3;
+    constexpr std::size_t max_name_bytes = 200;
+    if (users_.empty()) return "";
+    std::vector<std::string> names;
+    for (const std::string& user : users_)
+      if (names.size() < max_named) names.push_back(user.substr(0, max_name_bytes));
+    if (users_.size() > max_named)
+      names.push_back(std::to_string(users_.size() - max_named) + " more");
+    return "warning: " + in_words(names) + (users_.size() == 1 ? " contains" : " contain") +
+           " the path " + top_.substr(0, max_name_bytes) +
+           ", but the job runs in a copy at another path. To mount the copy there, add --same-path";
+  }
+
+ private:
+  static bool is_generated(const std::string& path) {
+    return path.starts_with(".gpl/") || path.ends_with(".gitmodules") ||
+           path.find(".git/") != std::string::npos ||
+           path.find("__pycache__/") != std::string::npos;
+  }
+
+  std::uint64_t find_in(std::string_view text) const {
+    const bool has_wrapper =
+        project_levels(request_.job.spec) > 0 && artifact::mentions_path(text, "mirror/bin");
+    const bool has_alias = !alias_.empty() && artifact::mentions_path(text, alias_);
+    return (has_alias || artifact::mentions_path(text, top_, environment_) ? names_project : 0) |
+           (has_wrapper ? names_git_wrapper : 0);
+  }
+
+  void add(const std::string& user, std::uint64_t finding) {
+    if ((finding & names_project) != 0) users_.push_back(relative_path(user));
+    uses_git_wrapper_ = uses_git_wrapper_ || (finding & names_git_wrapper) != 0;
+  }
+
+  void search_entry(const artifact::Entry& entry) {
+    if (entry.type == artifact::EntryType::symlink &&
+        std::ranges::count(worker_data_of(request_.job.spec), entry.path, &WorkerData::name) == 0)
+      add(entry.path, find_in(entry.link_target));
+    const std::uint64_t cost =
+        std::clamp(entry.size_bytes, min_path_search_cost_bytes, artifact::max_searched_bytes);
+    const std::uint64_t limit =
+        max_path_search_bytes / (cost > artifact::max_searched_bytes / 32 ? 2 : 1);
+    if (entry.type != artifact::EntryType::file || entry.size_bytes == 0 ||
+        total_bytes_ + cost > limit)
+      return;
+    total_bytes_ += cost;
+    const std::uint64_t state[] = {entry.inode, entry.size_bytes,
+                                   static_cast<std::uint64_t>(entry.ctime_ns)};
+    std::uint64_t finding =
+        artifact::quick_sum({reinterpret_cast<const char*>(state), sizeof state}) & ~finding_bits;
+    if (const auto known = std::ranges::lower_bound(known_, finding);
+        known != known_.end() && (*known & ~finding_bits) == finding) {
+      finding = *known;
+    } else {
+      read_bytes_ += cost;
+      bool is_postponed = false;
+      artifact::search_file(
+          entry.source.empty() ? request_.source + "/" + entry.path : entry.source,
+          [&](std::string_view piece) {
+            return ((finding |= find_in(piece)) & names_project) != 0;
+          },
+          [&] {
+            // Archives are mostly data, unlike a compressed document such as a scene.
+            const bool is_archive = entry.path.ends_with("gz") || entry.path.ends_with(".zst");
+            is_postponed = !is_archive && ++unpacked_files_ > max_unpacked_files;
+            return is_archive ? ++unpacked_archives_ <= max_unpacked_archives : !is_postponed;
+          });
+      if (is_postponed) return;
+    }
+    current_.push_back(finding);
+    add(entry.path, finding);
+  }
+
+  const SubmissionRequest& request_;
+  const std::string top_;
+  std::string alias_;  ///< the shell's path for `top_`, if it leads through a link
+  std::string environment_;
+  std::vector<std::string> users_;
+  bool uses_git_wrapper_ = false;
+  // Each is a hash of a file's state, with its finding in the lowest bits.
+  std::vector<std::uint64_t> known_;
+  std::vector<std::uint64_t> current_;
+  std::uint64_t total_bytes_ = 0;
+  std::uint64_t read_bytes_ = 0;
+  int unpacked_files_ = 0;
+  int unpacked_archives_ = 0;
+};
+
+}  // namespace
+
+void notice_project_path(SubmissionRequest& request, const artifact::Selection& selection,
+                         const Voice& voice) {
+  JobSpec& spec = request.job.spec;
+  if (!*spec.layout || request.skips_directory || is_home_or_root(request.source)) return;
+  if (*request.job.requirement.same_path && project_levels(spec) == 0) return;
+  PathUsers users(request);
+  users.search_options();
+  users.search_files(selection.entries);
+  // Many programs take the nearest .git for the top of the project, so no other job gets one here.
+  if (users.uses_git_wrapper())
+    request.attachments[std::string(artifact::GitCopy::wrapper_directory) + "/git"] = git_stub;
+  std::string warning = users.format_warning();
+  if (warning.empty() || *request.job.requirement.same_path) return;
+  JobLayout& layout = **spec.layout;
+  const bool is_inside = reach_of_files(request) <= layout.project_levels;
+  if (!is_inside) warning.replace(warning.rfind(". To"), std::string::npos, ". Use relative paths");
+  // A warm interpreter cannot have mounts.
+  if (spec.calls) return say_once(request.source, {warning}, voice);
+  layout.wants_same_path = is_inside;
+  if (is_inside) layout.directory = request.source.substr(1);
+  if (!voice.is_quiet()) layout.path_warning = std::move(warning);
+}
+
+}  // namespace gpl::client
