@@ -28,7 +28,7 @@ whole cluster needs gpl 0.3.0.
 	digits, dashes, dots and underscores. The default is dev, or dev-_JOB_ with *--from*.
 
 *--sync*
-	Keep running, and copy local edits into the session. See *SYNCING*.
+	Keep running, and copy local edits and commits into the session. See *SYNCING*.
 
 *--from* _JOB_[._N_]
 	Start with the files, data, variables, environment, resources and checkpoint of a job.
@@ -81,7 +81,8 @@ open in a session is open to the worker's other users.
 
 *--sync* must run in the directory from which the job was submitted. It selects files as
 *gpl-run*(1) does, with the same limits, and leaves out .git, data and the checkpoint. It
-reconnects by itself, and catches up on edits that were made while it did not run.
+reconnects by itself, and catches up on edits that were made while it did not run. From a
+subdirectory, it also copies the project's other files that a new job would get.
 
 A file in the session is replaced only if its content came from this machine, or was
 downloaded by *gpl-get*(1) and is at most 16 MiB. Otherwise gpl reports the conflict. A
@@ -93,6 +94,18 @@ local files. It first copies each replaced file of up to 16 MiB into the state d
 where that stays for at least 90 days. Among ended sessions, a name means the newest.
 Commits that you make in the session do not come back. After *--from*, it keeps
 the local files that have changed since the original job was submitted.
+
+# GIT
+
+When your commit or branch changes, *--sync* moves the session's HEAD, branch and index
+to match, also in submodules. Tags and the upstream branch are updated at the same time.
+This does not change working files. It waits during a merge or rebase in the session.
+
+A commit that exists only in the session stays on its branch. If that branch has to move,
+or HEAD is detached, gpl keeps the commit on a new branch gpl-session-_COMMIT_.
+
+git does not follow with *--no-git* or *--stage .git*. A session that started before all
+machines ran gpl 0.4.0 cannot follow either, and *--sync* warns when it is out of date.
 
 # SECOND COPY
 

@@ -9,6 +9,7 @@
 #include "gpl/artifact/chunk.h"
 #include "gpl/artifact/unnamed_environments.h"
 #include "gpl/client/fetch.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/session_edits.h"
 #include "gpl/core/text.h"
 #include "gpl/dev/sync_record.h"
@@ -49,12 +50,13 @@ std::vector<std::string> unfetched_paths(const std::vector<wire::ResultFile>& fi
   for (const wire::ResultFile& file : files) {
     if (const std::optional<wire::StoredFile>& stored = *file.stored;
         stored && (stored->use != wire::FileUse::none || stored->holders.empty() ||
-                   fetched[file.path].ends_with(sync_digest_of(file, *stored))))
+                   fetched[relative_path(file.path)].ends_with(sync_digest_of(file, *stored))))
       continue;
     artifact::Entry& entry = entries.emplace_back();
-    entry.path = file.path;
+    entry.path = relative_path(file.path);
     entry.mtime_ns = file.mtime_ns;
   }
+  std::ranges::sort(entries, {}, &artifact::Entry::path);
   const artifact::UnnamedEnvironments environments(entries, {});
   std::vector<std::string> paths;
   for (const artifact::Entry& entry : entries)

@@ -7,9 +7,13 @@
 #include <filesystem>
 #include <set>
 
+#include "dev/git_follower.h"
 #include "dev/sync_sender.h"
+#include "gpl/artifact/git_copy.h"
+#include "gpl/client/project_layout.h"
 #include "gpl/client/taken_files.h"
 #include "gpl/client/upload_check.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/locked_environment.h"
 #include "gpl/posix/change_watch.h"
 #include "gpl/posix/error.h"
@@ -24,7 +28,7 @@ constexpr Duration full_scan_interval = seconds(3);
 constexpr int change_poll_ms = 20;
 
 /// Selects as a submission does, except for the paths that the job has from elsewhere.
-Result<artifact::Selection> select_project(const JobDescription& job) {
+Result<artifact::Selection> select_project(const JobDescription& job, const SyncRecord& record) {
   const JobSpec& spec = job.spec;
   std::vector<std::string> never = {".gpl"};
   for (const std::string& text : spec.data)
@@ -33,13 +37,26 @@ Result<artifact::Selection> select_project(const JobDescription& job) {
   for (const WorkerData& data : worker_data_of(spec))
     if (!data.name.empty()) never.push_back(data.name);
   if (job.checkpoint) never.push_back(job.checkpoint->folder);
+  const std::string top(ancestor_of(spec.folder, project_levels(spec)));
   if (const auto& python = job.requirement.python;
-      python && python->environment.root.starts_with(spec.folder + "/"))
-    never.push_back(python->environment.root.substr(spec.folder.size() + 1));
+      python && python->environment.root.starts_with(top + "/") &&
+      !(spec.folder + "/").starts_with(python->environment.root + "/"))
+    never.push_back(stored_path_at(spec.folder, python->environment.root));
   if (const LockedEnvironment* locked = job.requirement.locked->get())
     never.push_back(project_prefix(*locked) + (uses_pixi(*locked) ? ".pixi/envs" : ".venv"));
-  auto selection =
-      client::select_files(spec, spec.folder, nullptr, client::Voice(true), std::move(never));
+  // A file that the session got because it was modified stays up to date.
+  const auto needed_by_git = [&] {
+    std::vector<std::string> paths;
+    if (std::ranges::count(spec.env, "GPL_GIT_COMMIT", &EnvironmentVariable::name) > 0)
+      paths = artifact::GitCopy(spec.folder, true).changed_paths();
+    for (const auto& [path, file] : record.files)
+      if (is_above(path))
+        paths.push_back(placed_path(spec.folder.substr(top.size() + 1), path).value_or(""));
+    return paths;
+  };
+  auto selection = client::select_files(spec, spec.folder, nullptr, client::Voice(true),
+                                        std::move(never), needed_by_git);
+  if (selection.ok()) client::add_session_packages(selection.value(), job);
   // `gpl get` gives such a name to the session's side of a conflict.
   if (selection.ok())
     std::erase_if(selection.value().entries, [](const artifact::Entry& entry) {
@@ -52,11 +69,23 @@ Result<artifact::Selection> select_project(const JobDescription& job) {
   return selection;
 }
 
+/// Returns the entries to send, sorted by their relative paths.
+std::vector<artifact::Entry> synced_entries(const JobSpec& spec,
+                                            std::vector<artifact::Entry> entries) {
+  if (!*spec.layout) return entries;
+  std::erase_if(entries, [](const auto& entry) { return split_level(entry.path).rest.empty(); });
+  for (artifact::Entry& entry : entries) entry.path = relative_path(entry.path);
+  std::ranges::sort(entries, {}, &artifact::Entry::path);
+  return entries;
+}
+
 /// A path of --stage may have become a link since the session's files were selected.
 Status check_synced_files(const JobSpec& spec, const artifact::Selection& selection) {
   client::SubmissionRequest request;
   request.source = spec.folder;
   request.job.spec.stage = spec.stage;
+  request.job.spec.folder = spec.folder;
+  request.job.spec.layout = spec.layout;
   for (const std::string& path : spec.stage)
     request.consent.paths[std::filesystem::path(spec.folder) / path] =
         client::UploadConsent::Namer::earlier_job;
@@ -70,17 +99,19 @@ class ProjectWatch {
     if (posix::ChangeWatch::uses_kernel_events()) events_ = posix::ChangeWatch::create();
   }
 
-  Result<artifact::Selection> scan(const JobDescription& job) {
+  /// Watches `directories` as well as the project's.
+  Result<artifact::Selection> scan(const JobDescription& job, const SyncRecord& record,
+                                   std::set<std::string> directories) {
     if (events_) events_->reset();
     const Instant started = posix::awake_clock();
-    Result<artifact::Selection> selection = select_project(job);
+    Result<artifact::Selection> selection = select_project(job, record);
     const Instant now = posix::awake_clock();
     // Without events, scanning takes at most a third of one CPU.
     next_scan_ =
         now + (events_ ? full_scan_interval
                        : std::max(milliseconds(200), milliseconds(2 * (now - started).count_ms)));
     if (!selection.ok() || !events_) return selection;
-    std::set<std::string> directories = {job.spec.folder};
+    directories.insert(job.spec.folder);
     for (const artifact::Entry& entry : selection.value().entries)
       if (entry.type == artifact::EntryType::directory)
         directories.insert(local_path_of(job.spec.folder, entry));
@@ -93,6 +124,7 @@ class ProjectWatch {
     return selection;
   }
 
+  void make_due() { next_scan_ = {}; }
   bool is_due() const {
     return next_scan_ <= posix::awake_clock() || (events_ && events_->has_changed());
   }
@@ -104,15 +136,16 @@ class ProjectWatch {
 };
 
 /// Returns success when the connection ends.
-Status sync_over(int socket, SyncSender& sender, const JobDescription& job,
-                 const client::Voice& voice) {
+Status sync_over(int socket, SyncSender& sender, GitFollower& git, const JobDescription& job,
+                 const SyncRecord& record, const client::Voice& voice) {
   ProjectWatch watch;
   std::string problem;
   Instant next_retry;
   // The receiver sends nothing by itself, so a readable socket has ended.
-  for (pollfd link{socket, POLLIN, 0}; ::poll(&link, 1, change_poll_ms) <= 0;) {
+  for (pollfd link{socket, POLLIN, 0};
+       sender.can_read() && ::poll(&link, 1, change_poll_ms) <= 0;) {
     if (!watch.is_due()) continue;
-    const Result<artifact::Selection> selection = watch.scan(job);
+    const Result<artifact::Selection> selection = watch.scan(job, record, git.reflog_directories());
     if (const Status usable = selection.ok() ? check_synced_files(job.spec, selection.value())
                                              : Status(selection.error());
         !usable.ok()) {
@@ -125,8 +158,12 @@ Status sync_over(int socket, SyncSender& sender, const JobDescription& job,
     }
     if (!std::exchange(problem, {}).empty()) voice.say("syncing continues");
     const bool retries = next_retry <= posix::awake_clock();
-    const Status pushed = sender.push(selection.value().entries, retries);
+    const Status pushed = sender.push(synced_entries(job.spec, selection.value().entries), retries);
     if (!pushed.ok()) return pushed.error().code == Code::busy ? success() : pushed;
+    if (git.read_heads(selection.value()))
+      watch.make_due();
+    else
+      git.follow(selection.value(), sender, retries, voice);
     if (retries) next_retry = posix::awake_clock() + seconds(2);
   }
   return success();
@@ -137,11 +174,12 @@ Status sync_over(int socket, SyncSender& sender, const JobDescription& job,
 Status record_submitted_files(SyncRecord record, const JobDescription& job, Instant selected_at) {
   constexpr std::uint64_t max_hashed_bytes = std::uint64_t{16} << 20U;
   const Result<posix::Fd> lock = record.lock();
-  const Result<artifact::Selection> selection = lock.ok() ? select_project(job) : lock.error();
+  const Result<artifact::Selection> selection =
+      lock.ok() ? select_project(job, record) : lock.error();
   if (!selection.ok()) return selection.error();
   record.remove_old_records();
   record.root = job.spec.folder;
-  for (const artifact::Entry& entry : selection.value().entries) {
+  for (const artifact::Entry& entry : synced_entries(job.spec, selection.value().entries)) {
     const std::string path = local_path_of(record.root, entry);
     SyncRecord::File file{
         stamp_of(entry),
@@ -154,7 +192,8 @@ Status record_submitted_files(SyncRecord record, const JobDescription& job, Inst
         Instant{posix::ctime_ns(status) / 1'000'000} + milliseconds(10) < selected_at;
     record.files[entry.path] = is_as_submitted ? std::move(file) : SyncRecord::File();
   }
-  return record.save();
+  if (Status saved = record.save(); !saved.ok()) return saved;
+  return GitFollower(job.spec, record).record_submitted(selection.value());
 }
 
 Status sync_project(SyncRecord record, const JobDescription& job, const SshEntry& entry,
@@ -163,6 +202,7 @@ Status sync_project(SyncRecord record, const JobDescription& job, const SshEntry
   if (!lock.ok()) return lock.error();
   record.load();
   record.root = job.spec.folder;
+  GitFollower git(job.spec, record);
   for (std::string reported;; ::poll(nullptr, 0, 1000)) {
     int ends[2];
     if (!posix::make_socket_pair(ends)) return posix::io_error("cannot create a socket");
@@ -178,7 +218,8 @@ Status sync_project(SyncRecord record, const JobDescription& job, const SshEntry
       voice.say("syncing your edits to " + entry.host() +
                 ". Ctrl-C stops that, and leaves the session running");
       reported.clear();
-      if (Status synced = sync_over(socket.get(), sender, job, voice); !synced.ok()) return synced;
+      if (Status synced = sync_over(socket.get(), sender, git, job, record, voice); !synced.ok())
+        return synced;
     }
     std::string output = posix::read_stream_file(errors.value());
     if (output.starts_with("gpl: ")) output.erase(0, output.find(' '));

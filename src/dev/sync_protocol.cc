@@ -9,6 +9,7 @@
 
 #include "gpl/artifact/chunk.h"
 #include "gpl/artifact/folder.h"
+#include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 
@@ -66,6 +67,14 @@ std::string FieldReader::bytes(std::size_t max_bytes) {
   std::string piece = is_ok_ ? buffer_.substr(position_, max_bytes) : "";
   position_ += piece.size();
   return piece;
+}
+
+std::string FieldReader::sized_bytes() {
+  const std::size_t size = number_in<std::size_t>(field()).value_or(max_run_bytes + 1);
+  if (size > max_run_bytes) is_ok_ = false;
+  std::string all;
+  while (is_ok_ && all.size() < size) all += bytes(size - all.size());
+  return all;
 }
 
 }  // namespace gpl::dev

@@ -13,6 +13,9 @@ namespace gpl::dev {
 /// The ssh command that starts the receiver, and the end of its first field.
 inline constexpr std::string_view sync_command = "gpl-sync-1";
 inline constexpr std::size_t max_offers = 1000;  ///< in one batch
+/// Starts a request to run a command. Only sessions with a JobLayout are known to accept it.
+inline constexpr std::string_view run_request = "run";
+inline constexpr std::size_t max_run_bytes = std::size_t{256} << 20U;  ///< of input or output
 
 /// The receiver's responses to an offer.
 namespace verdict {
@@ -41,6 +44,8 @@ class FieldReader {
   std::string field();
   /// Returns from 1 to `max_bytes` raw bytes.
   std::string bytes(std::size_t max_bytes);
+  /// Reads a field with a size of up to `max_run_bytes`, and then that many bytes.
+  std::string sized_bytes();
   bool ok() const { return is_ok_; }
 
  private:

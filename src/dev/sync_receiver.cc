@@ -11,10 +11,12 @@
 #include "gpl/artifact/entry.h"
 #include "gpl/artifact/stat_cache.h"
 #include "gpl/core/job.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/random.h"
+#include "gpl/posix/spawn.h"
 
 namespace gpl::dev {
 namespace {
@@ -64,7 +66,7 @@ bool is_as_judged(const posix::Fd& parent, const ReceivedOffer& offer) {
 
 /// Also performs the changes that need no bytes.
 Response judge_offer(ReceivedOffer& offer, std::int64_t started_ns) {
-  if (!lies_in_a_folder(offer.path))
+  if (!lies_in_a_folder(offer.path) && !lies_in_a_folder(split_level(offer.path).rest))
     return {verdict::failed, "the path is outside the job's directory"};
   const posix::Fd parent = open_parent_of(offer.path, !offer.content.empty());
   if (!parent.valid())
@@ -137,6 +139,17 @@ Response receive_file(FieldReader& input, const ReceivedOffer& offer) {
   return response;
 }
 
+/// The detail is the command's output, or its error messages if it fails.
+Response run_requested_command(std::string_view command, std::string_view input) {
+  const std::vector<std::string_view> arguments = split(command, '\0');
+  posix::ToolRun run(posix::command_here({arguments.begin(), arguments.end()}), input);
+  if (run.failure() != 0)
+    return {verdict::failed, posix::io_error("cannot run a command", run.failure()).message};
+  const int status = run.wait_for_status();
+  if (run.printed_bytes() > max_run_bytes) return {verdict::failed, "too much output"};
+  return status == 0 ? Response{verdict::applied, run.out()} : Response{verdict::failed, run.err()};
+}
+
 }  // namespace
 
 int receive_edits(std::int64_t started_ns) {
@@ -150,8 +163,18 @@ int receive_edits(std::int64_t started_ns) {
   };
   append_fields(output, {sync_command});
   while (flush()) {
-    const std::optional<std::size_t> count = number_in<std::size_t>(input.field());
+    const std::string request = input.field();
     if (!input.ok()) return 0;
+    if (request == run_request) {
+      const std::string command = input.sized_bytes();
+      const std::string bytes = input.sized_bytes();
+      if (!input.ok() || command.empty()) return 1;
+      const Response response = run_requested_command(command, bytes);
+      append_fields(output, {response.verdict, std::to_string(response.detail.size())});
+      output += response.detail;
+      continue;
+    }
+    const std::optional<std::size_t> count = number_in<std::size_t>(request);
     if (!count || *count > max_offers) return 1;
     std::vector<ReceivedOffer> wanted;
     for (std::size_t i = 0; i < *count; ++i) {

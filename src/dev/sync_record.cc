@@ -9,6 +9,7 @@
 #include "dev/small_files.h"
 #include "dev/sync_protocol.h"
 #include "gpl/client/run_report.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
@@ -23,7 +24,8 @@ constexpr std::uint64_t max_editable_bytes = std::uint64_t{16} << 20U;
 
 // The time of submission distinguishes the jobs of different clusters.
 SyncRecord::SyncRecord(const std::string& state_directory, const wire::JobSummary& job)
-    : directory_(state_directory + "/sessions/" + std::to_string(job.id.value) + "-" +
+    : state_directory_(state_directory),
+      directory_(state_directory + "/sessions/" + std::to_string(job.id.value) + "-" +
                  std::to_string(job.submitted_at.since_epoch_ms)),
       job_(job.id),
       submitted_at_(job.submitted_at) {}
@@ -36,7 +38,7 @@ bool SyncRecord::load() {
   while (input.ok()) {
     std::string path = input.field();
     File file{input.field(), input.field(), input.field(), input.field(), input.field() == "1"};
-    if (input.ok() && lies_in_a_folder(path))
+    if (input.ok() && lies_in_a_folder(stored_path(path)))
       files.emplace_hint(files.end(), std::move(path), std::move(file));
   }
   return true;
@@ -115,7 +117,7 @@ Status SyncRecord::back_up(const std::string& directory,
         static_cast<std::uint64_t>(status.st_size) > max_editable_bytes ||
         content_at(AT_FDCWD, local).value_or("") == fetched[output.path])
       continue;
-    const std::filesystem::path copy = backup_directory_ + "/" + output.path;
+    const std::filesystem::path copy = backup_directory_ + "/" + enclosed_path(output.path);
     std::error_code failure;
     std::filesystem::create_directories(copy.parent_path(), failure);
     if (!std::filesystem::copy_file(local, copy, failure))
@@ -128,7 +130,7 @@ Status SyncRecord::back_up(const std::string& directory,
 
 std::string SyncRecord::finish_backup() {
   std::erase_if(backed_up_, [&](const std::string& path) {
-    const std::string copy = backup_directory_ + "/" + path;
+    const std::string copy = backup_directory_ + "/" + enclosed_path(path);
     return content_at(AT_FDCWD, copy).value_or("?") ==
                content_at(AT_FDCWD, root + "/" + path).value_or("") &&
            ::unlink(copy.c_str()) == 0;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/file.h"
 
@@ -126,6 +127,27 @@ Status SyncSender::push(const std::vector<artifact::Entry>& entries, bool retrie
   return is_connected ? success() : Error{Code::busy, "the connection has ended"};
 }
 
+Result<std::string> SyncSender::run(const std::vector<std::string>& arguments,
+                                    std::string_view input) {
+  constexpr std::size_t max_message_bytes = 500;
+  if (input.size() > max_run_bytes)
+    return Error{Code::too_large, "the update exceeds " + format_file_size(max_run_bytes)};
+  const std::string command = joined(arguments, std::string(1, '\0'));
+  std::string request;
+  append_fields(request, {run_request, std::to_string(command.size())});
+  request += command;
+  append_fields(request, {std::to_string(input.size())});
+  if (posix::write_all(socket_, request).ok() && posix::write_all(socket_, input).ok()) {
+    const std::string response = input_.field();
+    std::string output = input_.sized_bytes();
+    if (input_.ok() && response == verdict::applied) return output;
+    if (output.empty()) output = "a command failed without a message";
+    if (input_.ok())
+      return Error{Code::io, output.substr(0, std::min(output.find('\n'), max_message_bytes))};
+  }
+  return Error{Code::busy, "the connection has ended"};
+}
+
 bool SyncSender::exchange(std::span<const Offer> offers) {
   std::string request;
   append_fields(request, {std::to_string(offers.size())});
@@ -209,7 +231,8 @@ void SyncSender::report() {
                (synced_.size() <= max_named ? in_words(synced_) : counted(synced_.size(), "file")));
   }
   for (const std::string& path : synced_)
-    if (path == "uv.lock" || path == "pixi.lock")
+    if (const std::string_view name = split_level(path).rest;
+        name == "uv.lock" || name == "pixi.lock")
       voice_.say(path +
                  " has changed, but the session keeps its environment. Use 'pip install' there, or "
                  "start a new session");

@@ -27,6 +27,10 @@ class SyncSender {
   /// Sends the differences between `entries` and the record. A version that was refused is offered
   /// again only with `retries`. Code::busy if the connection has ended.
   Status push(const std::vector<artifact::Entry>& entries, bool retries);
+  /// Runs a command in the session and returns its output. If it fails, the error has the first
+  /// line of its messages. Code::busy if the connection has ended.
+  Result<std::string> run(const std::vector<std::string>& arguments, std::string_view input);
+  bool can_read() const { return input_.ok(); }
 
  private:
   struct Offer {

@@ -13,7 +13,8 @@
 namespace gpl::dev {
 
 /// The versions that this machine has sent to a session or fetched from it, in the state directory.
-/// Without it, more files count as edited on both sides, and nothing is lost.
+/// Without it, more files count as edited on both sides, and nothing is lost. All paths of files
+/// are in the relative form of job_paths.h.
 class SyncRecord {
  public:
   struct File {
@@ -62,12 +63,17 @@ class SyncRecord {
   /// Returns the last fetched content, by path.
   std::map<std::string, std::string> read_fetched() const;
 
+  const std::string& state_directory() const { return state_directory_; }
+  /// Holds the commits and branches that the session last followed.
+  std::string git_heads_file() const { return directory_ + "/heads"; }
+
   std::string root;  ///< the local directory of the session
   std::map<std::string, File> files;
 
  private:
   bool is_root(const std::string& directory) const;
 
+  std::string state_directory_;
   std::string directory_;
   JobId job_;
   Instant submitted_at_;
