@@ -10,7 +10,7 @@
 # shellcheck disable=SC2034  # scripts/test reads these lists.
 e2e_packages=(python3-numpy python3-dissononce python3-venv python3-dev python3-pil python3-ipython python3-nbformat
   python3-cloudpickle python3-wheel strace lsof procps iproute2 nftables man-db bash-completion zsh fish e2fsprogs
-  xfsprogs tmux vim-tiny openssh-client python3-mypy)
+  xfsprogs tmux vim-tiny openssh-client python3-mypy zstd)
 # shellcheck disable=SC2034
 heavy_packages=(ffmpeg avahi-daemon avahi-utils dbus python3-torch openmpi-bin libopenmpi-dev mpich libmpich-dev
   python3-mpi4py openssh-server chromium chromium-driver python3-selenium fonts-liberation2 prometheus ntfs-3g)
@@ -80,6 +80,9 @@ stage power faults '100 power cuts' packages=e2fsprogs \
 
 stage stacks ecosystem 'Real ML programs on several hosts' \
   watches="$(layers gang probe client/environments) tests/stacks/* docs/ml-recipes.md docs/examples/*" -- suite stacks
+stage paths ecosystem 'Paths in Blender, CMake, Lightning and uv, and 400 generated commands. Needs root' \
+  watches="$(layers artifact attempt client/inputs client/downloads) tests/paths/* tests/e2e/*project* tests/e2e/*at_home*" \
+  -- suite paths
 stage servers ecosystem 'llama-server, Jupyter and TensorBoard as services, and the long timers of services' \
   watches='src/*service* include/*service* src/net/tunnel/* tests/servers/* docs/services.md' -- suite servers
 stage daily ecosystem 'code-server, TensorBoard, uv and pixi. Also expiry and lost Python values' \

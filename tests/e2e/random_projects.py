@@ -1,0 +1,97 @@
+"""Generates a project, a working directory and a command from a seed."""
+import os
+import random
+from shlex import quote
+
+LAYOUTS = ["git", "submodule", "project file", "git", "plain"]
+DIRECTORIES = ["exp", "exp/deep/er", "data", "my runs", "größe", "_", "work"]
+NAMES = ["a.txt", "config.yaml", "two words", "-dash", "it's", "ü", ".hidden", "x[1]", "$v"]
+GIT_COMMANDS = ["status --porcelain", "status -s .", "diff", "diff --stat -- .", "describe --always --dirty",
+                "rev-parse HEAD --show-prefix --show-cdup", "ls-files", "log -1 --format=%s", "submodule status"]
+
+
+class Case:
+    """`setup` fills the empty directory `top`. `command` runs in its subdirectory `directory`."""
+
+    def __init__(self, seed, top):
+        self.random, self.top = random.Random(seed), top
+        self.layout = LAYOUTS[seed % len(LAYOUTS)]
+        self.has_git = self.layout in ("git", "submodule")
+        self.directories = [".", *self.random.sample(DIRECTORIES, 3)]
+        self.directory = "." if self.layout == "plain" else self.random.choice(self.directories)
+        self.uses_absolute_paths = seed % 3 == 0
+        self.files, self.links, self.count = [], [], 0
+        self.setup = "\n".join(self._setup())
+        operations = [self._operation() for _ in range(12)]
+        self.command = "\n".join(["exec 2>&1", *operations, f"exit {self.random.choice([0, 0, 3])}"])
+
+    def _new_name(self, directory=None):
+        self.count += 1
+        return f"./{directory or self.random.choice(self.directories)}/{self.random.choice(NAMES)}{self.count}"
+
+    def _add_file(self, directory=None, suffix=""):
+        self.files.append(self._new_name(directory) + suffix)
+        return f"put {quote(self.files[-1])} text{self.count}"
+
+    @staticmethod
+    def _link_text(target, link):
+        return quote(os.path.relpath(f"/{target}", os.path.dirname(f"/{link}")))
+
+    def _setup(self):
+        yield "put .gitignore '*.bin'; put shared/values.py 'value = 7'"
+        yield from map(self._add_file, self.directories * 2)
+        target, link = self.random.choice(self.files), self._new_name()
+        text = quote(os.path.normpath(f"{self.top}/{target}"))
+        yield f"ln -s -- {text if self.uses_absolute_paths else self._link_text(target, link)} {quote(link)}"
+        linked_directory = self._new_name()
+        yield f"ln -s -- {self._link_text('shared', linked_directory)} {quote(linked_directory)}"
+        self.links = [link, f"{linked_directory}/values.py"]
+        if self.random.random() < 0.2:  # Enough files for an overlay.
+            yield f"(cd {quote(self.directory)}; mkdir many; cd many; touch $(seq 210))"
+        if self.layout == "project file":
+            yield "touch .gpl.toml"
+        if self.layout == "submodule":
+            yield self._add_file("vendor")
+            yield "(cd vendor; commit); git init -qb main; git submodule -q add ./vendor vendor"
+            yield "git submodule -q absorbgitdirs"
+        if self.has_git:
+            yield f"commit; echo modified >> {quote(self.random.choice(self.files))}"
+        for suffix in self.random.sample(["", "", ".bin", ".bin"], self.random.randrange(4)):
+            yield self._add_file(suffix=suffix)
+        yield "mkdir empty"
+        self.directories.append("empty")
+
+    def _spell(self, path):
+        """One of the ways in which a command can name a path of the project."""
+        absolute, chance = os.path.normpath(f"{self.top}/{path}"), self.random.random()
+        if self.uses_absolute_paths and chance < 0.3:
+            return quote(absolute)
+        if self.has_git and chance > 0.9:
+            return '"$(git rev-parse --show-toplevel)"/' + quote(path)
+        relative = os.path.relpath(absolute, f"{self.top}/{self.directory}")
+        return ('"$PWD"/' if chance > 0.8 else "./") + quote(relative)
+
+    def _operation(self):
+        old, new, spell = self.random.choice(self.files), self._new_name(), self._spell
+        operations = {
+            "read": f"cat {spell(old)}",
+            "read if present": f"cat {spell(self.random.choice(self.files[-3:]))} 2>/dev/null || echo default",
+            "read a link": f"cat {spell(self.random.choice(self.links))} 2>/dev/null || echo dangling",
+            "list": f"LC_ALL=C ls {spell(self.random.choice(self.directories))}",
+            "create": f"echo new > {spell(new)}",
+            "create above": f"echo above > {spell('.')}/../above{self.count}",
+            "write": f"echo written > {spell(old)}",
+            "append": f"echo more >> {spell(old)}",
+            "rename": f"mv {spell(old)} {spell(new)}",
+            "delete": f"rm {spell(old)}",
+            "mkdir": f"mkdir -p {spell(new)}/inner; echo inner > {spell(new)}/inner/file",
+            "link": f"ln -s -- {self._link_text(old, new)} {spell(new)}; cat {spell(new)}",
+            "chmod": f"chmod 750 {spell(old)}; stat -c %a {spell(old)}",
+            "import": f"PYTHONPATH={spell('.')} /usr/bin/python3 -BSc 'from shared.values import *; print(value)'",
+        }
+        kind = self.random.choice([*operations, *["git"] * 3 * self.has_git])
+        if kind in ("rename", "delete"):
+            self.files.remove(old)
+        if kind in ("rename", "create"):
+            self.files.append(new)
+        return f"git {self.random.choice(GIT_COMMANDS)}" if kind == "git" else operations[kind]
