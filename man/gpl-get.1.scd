@@ -124,18 +124,20 @@ downloaded in these cases:
 - A _PATTERN_ or a typed *--out* matches it. Its path is relative to the target directory, and
   may lead out of the project.
 - It is inside the project, and your job's *--out* matches it.
-- It is inside the project, and does not exist yet. *--force* also replaces an existing file.
+- It is inside the project, and does not exist yet, or is unchanged since *gpl get* wrote it.
+  *--force* also replaces other files.
 
 For the last two, *gpl get* must run in the submitted directory, without another target. One
-line names the other files, and the command that downloads them. The exit status is then 1 only
-if no file was downloaded.
+line names the other files, and the command that downloads them. The exit status is then 1 if
+no file was downloaded, or if the project has another version of one.
 
-A pattern matches only paths with as many leading _.._ as it has, so _._ and wildcards stay in
+A pattern matches only paths with at most as many leading _.._ as it has, so _._ and wildcards stay in
 the submitted directory. _.._ alone matches everything in the parent, including the submitted
 directory. An absolute pattern inside the project is taken relative to the current directory.
 
 With several jobs, a grid, *--per-task* or *--source*, no file leaves its own directory.
-_../x_ is then written as _gpl-parent-1/x_, and _../../x_ as _gpl-parent-2/x_.
+_../x_ is then written as _gpl-parent-1/x_, and _../../x_ as _gpl-parent-2/x_. Links to
+such files are not adjusted.
 
 # GIT REPOSITORIES
 

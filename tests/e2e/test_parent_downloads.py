@@ -53,7 +53,7 @@ def test_a_plain_get_only_creates_files_and_only_in_the_project(run, top, job_pr
     assert listed(run, job, top / "model", "./../config", "**") == {"../model", "../config"}
     assert "left out" in messages(run, "get", job, "--into", "copy", code=1)
     assert not (top / "model").exists() and not (run.work / "model").exists()
-    text = messages(run, "get", job)
+    text = messages(run, "get", job, code=1)
     assert (top / "model").exists() and not (top.parent / "outside").exists()
     assert (top / "config").read_text() == "old\n"
     take_advice(run, text)
@@ -82,3 +82,20 @@ def test_a_grid_and_a_source_stay_in_their_directories(run, top, peer):
     assert listed(run, "--source", "1") == {"code"}
     take_advice(run, messages(run, "get", "--source", "1"))
     assert (run.work / "job-1-source/gpl-parent-1/config").read_text() == "old\n"
+
+
+def test_a_plain_get_replaces_its_own_download_until_that_is_edited(run, top, job_prefix):
+    for number in "1", "2":
+        messages(run, "run", "--", "sh", "-c", f"echo {number} > ../model")
+        messages(run, "get", job_prefix + number)
+        assert (top / "model").read_text() == f"{number}\n"
+    (top / "model").write_text("mine")
+    assert "left out ../model" in messages(run, "get", job_prefix + "1", code=1)
+
+
+def test_a_changed_mode_is_reported_and_advice_in_another_directory_stays_there(run, top):
+    messages(run, "run", "--", "chmod", "700", "../config")
+    assert "left out ../config" in messages(run, "get", "L1", code=1)
+    run.work = top
+    take_advice(run, messages(run, "get", "L1", code=1))
+    assert (top / "job-L1/config").exists() and not (top.parent / "config").exists()

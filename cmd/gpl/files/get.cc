@@ -169,7 +169,8 @@ class Getting {
       return {};
     return {.project_levels = client::project_levels_above("."),
             .creates = true,
-            .replaces = options_.has("force")};
+            .replaces = options_.has("force"),
+            .downloads = client::read_parent_downloads()};
   }
 
   artifact::Sparing sparing_for(JobId job, Instant taken_at, bool runs,
@@ -240,10 +241,14 @@ class Getting {
             (is_source() ? kept_beside(path, beside) : client::spared_words(path, beside)) +
                 ". Use --force to overwrite the local file"});
     client::report_withheld(delivered.value().withheld, job.name, client::Voice(quiet()),
-                            is_source());
+                            is_source(), sparing.parents.creates);
+    if (sparing.parents.creates) client::record_parent_downloads(delivered.value().done);
     has_withheld_ = has_withheld_ || !delivered.value().withheld.empty();
-    for (const artifact::Withheld& file : delivered.value().withheld)
+    for (const artifact::Withheld& file : delivered.value().withheld) {
       if (file.cause != artifact::Withheld::Cause::git) has_withheld_above_ = true;
+      // The local file could be taken for the job's.
+      if (file.cause == artifact::Withheld::Cause::exists) failed_ = true;
+    }
     return std::move(delivered.value().done);
   }
 

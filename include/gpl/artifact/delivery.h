@@ -52,10 +52,15 @@ struct GateRules {
 struct ParentRules {
   /// How many levels belong to the project. LinkRules::own_patterns count there.
   std::size_t project_levels = 0;
-  bool creates = false;   ///< other files of the project
-  bool replaces = false;  ///< those files, if they exist
-  bool encloses = false;  ///< every file goes to its `enclosed_path` instead
+  bool creates = false;                  ///< other files of the project
+  bool replaces = false;                 ///< those files, if they exist
+  bool encloses = false;                 ///< every file goes to its `enclosed_path` instead
+  std::set<std::string> downloads = {};  ///< the stamps of earlier ones, which may be replaced
 };
+/// Identifies a file until anything about it changes.
+inline std::string download_stamp(const struct stat& status) {
+  return std::to_string(status.st_ino) + " " + std::to_string(posix::ctime_ns(status));
+}
 
 /// A file that was changed since then is not replaced by another content: that gets its name and
 /// `suffix`.

@@ -4,6 +4,8 @@
 #include <string>
 #include <vector>
 
+#include "gpl/artifact/delivery.h"
+
 /// Relates the paths of a download to the project on the user's own disk.
 namespace gpl::client {
 
@@ -23,5 +25,10 @@ void rewrite_path(std::string& text, const std::string& path, const std::string&
 /// Adds other spellings that a job's files may have: behind a link from the current directory into
 /// the project, or where a pattern such as ../*/out comes back down to the current directory.
 std::vector<std::string> with_equivalent_patterns(std::vector<std::string> patterns);
+
+/// Returns ParentRules::downloads for the current directory.
+std::set<std::string> read_parent_downloads();
+/// Adds the files above the current directory. The newest 100,000 are remembered.
+void record_parent_downloads(const std::vector<artifact::Entry>& files);
 
 }  // namespace gpl::client

@@ -80,7 +80,8 @@ artifact::Sparing sparing_for_out(JobId job, const std::string& selector, Instan
                                   const std::string& target = ".");
 /// Prints what a download has left out, and how to download it.
 void report_withheld(const std::vector<artifact::Withheld>& files, const std::string& selector,
-                     const Voice& voice, bool is_source = false);
+                     const Voice& voice, bool is_source = false,
+                     bool is_submitted_directory = true);
 /// Prints how to download the environments that the job has built.
 void report_environments(const std::set<std::string>& roots, const std::string& selector,
                          const Voice& voice);

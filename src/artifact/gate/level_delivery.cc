@@ -58,8 +58,11 @@ std::vector<Withheld> apply_parent_rules(DeliveryLevel& part, const Sparing& spa
     // A link cannot have a provisional time.
     const bool is_jobs_link = S_ISLNK(status.st_mode) && is_downloaded_link(status) &&
                               Instant{local.ctime_ns / 1'000'000} > sparing.since;
-    if (is_jobs_link || !of_any_age.protects(entry.path, local)) return false;
-    if (S_ISREG(status.st_mode) && local.size_bytes != entry.size_bytes)
+    if (is_jobs_link || sparing.parents.downloads.contains(download_stamp(status)) ||
+        !of_any_age.protects(entry.path, local))
+      return false;
+    if (S_ISREG(status.st_mode) &&
+        (local.size_bytes != entry.size_bytes || local.mode != entry.mode))
       return withhold(Withheld::Cause::exists);
     part.sparing.gate.kept_paths.insert(entry.path);
     return false;

@@ -4,6 +4,7 @@
 
 #include "gpl/artifact/path_patterns.h"
 #include "gpl/client/project_layout.h"
+#include "gpl/client/project_notes.h"
 #include "gpl/client/taken_files.h"
 #include "gpl/client/upload_check.h"
 #include "gpl/core/job_paths.h"
@@ -54,6 +55,26 @@ std::vector<std::string> normalize_typed_patterns(std::vector<std::string> patte
     if (pattern.starts_with('/')) pattern = relative_path(job_path_of(pattern));
   }
   return with_equivalent_patterns(std::move(patterns));
+}
+
+std::set<std::string> read_parent_downloads() {
+  const std::string note = read_note(probe::working_folder(), "parent downloads");
+  const std::vector<std::string_view> stamps = split(note, '\n');
+  return {stamps.begin(), stamps.end()};
+}
+
+void record_parent_downloads(const std::vector<artifact::Entry>& files) {
+  constexpr std::size_t max_note_bytes = std::size_t{4} << 20U;
+  std::string note;
+  for (const artifact::Entry& file : files)
+    if (struct stat status{}; file.path.starts_with("../") &&
+                              ::lstat(file.path.c_str(), &status) == 0 &&
+                              (S_ISLNK(status.st_mode) || posix::mtime_ns(status) == file.mtime_ns))
+      note += artifact::download_stamp(status) + "\n";
+  if (note.empty()) return;
+  const std::string here = probe::working_folder();
+  note += read_note(here, "parent downloads");
+  write_note(here, "parent downloads", note.substr(0, max_note_bytes));
 }
 
 std::string pattern_argument(const std::string& path) {

@@ -66,6 +66,7 @@ std::string separate_target(const std::set<std::string>& patterns, const std::st
 
 /// Returns few patterns that cover the paths: their own, or their top directories, or their levels.
 std::set<std::string> covering_patterns(const std::set<std::string>& paths) {
+  constexpr std::size_t max_patterns = 12;
   std::set<std::string> files;
   std::set<std::string> directories;
   std::set<std::string> levels;
@@ -81,11 +82,14 @@ std::set<std::string> covering_patterns(const std::set<std::string>& paths) {
     directories.insert(parents + escaped.substr(0, escaped.find('/')));
     levels.insert(parents + "**");
   }
-  return files.size() <= max_named ? files : directories.size() <= max_named ? directories : levels;
+  return files.size() <= max_patterns         ? files
+         : directories.size() <= max_patterns ? directories
+                                              : levels;
 }
 
 void report_withheld_above(const std::vector<artifact::Withheld>& files,
-                           const std::string& selector, const Voice& voice) {
+                           const std::string& selector, bool is_submitted_directory,
+                           const Voice& voice) {
   using Cause = artifact::Withheld::Cause;
   std::set<std::string> paths;
   for (const artifact::Withheld& file : files)
@@ -95,7 +99,7 @@ void report_withheld_above(const std::vector<artifact::Withheld>& files,
   // The advice must not change a repository, or write to places that it does not show.
   artifact::WriteGate gate(".");
   const bool is_in_place =
-      !patterns.begin()->ends_with("/**") &&
+      is_submitted_directory && !patterns.begin()->ends_with("/**") &&
       std::ranges::all_of(paths, [&](const std::string& path) { return gate.allows(path); });
   std::vector<std::string> command = {"gpl", "get", selector};
   command.insert(command.end(), patterns.begin(), patterns.end());
@@ -210,8 +214,8 @@ artifact::Sparing sparing_for_out(JobId job, const std::string& selector, Instan
 }
 
 void report_withheld(const std::vector<artifact::Withheld>& files, const std::string& selector,
-                     const Voice& voice, bool is_source) {
-  report_withheld_above(files, selector, voice);
+                     const Voice& voice, bool is_source, bool is_submitted_directory) {
+  report_withheld_above(files, selector, is_submitted_directory, voice);
   std::set<std::string> paths;
   for (const artifact::Withheld& file : files)
     if (file.cause == artifact::Withheld::Cause::git) paths.insert(file.pattern);
