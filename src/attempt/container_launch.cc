@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <set>
 
 #include "attempt/container_signals.h"
@@ -93,15 +94,26 @@ std::string bind_mount_option(const std::string& source, const std::string& dest
          csv_field("destination=" + destination);
 }
 
-/// A job that resumes at its former path gets the parents of its project there too.
-std::string project_mount_option(const ProjectMount& project) {
-  const std::size_t name = project.target.find("/" + std::string(stable_name_prefix));
-  const std::string_view below =
-      name == std::string::npos ? "" : std::string_view(project.target).substr(name + 1);
-  const std::string_view placed = below.substr(std::min(below.find('/'), below.size()));
-  const std::size_t cut = project.source.ends_with(placed) ? placed.size() : 0;
-  return bind_mount_option(project.source.substr(0, project.source.size() - cut),
-                           project.target.substr(0, project.target.size() - cut));
+/// Includes the project's parents, in which a write would end with the container, unless they hide
+/// the image's software or one of the `shared` directories.
+std::string project_mount_option(const ProjectMount& project, std::set<std::string> shared) {
+  shared.insert({"/usr", "/opt", "/etc", "/var/lib"});
+  std::filesystem::path source = project.source;
+  std::filesystem::path target = project.target;
+  while (source.filename() == target.filename() && depth_of(target.native()) > 2) {
+    const std::string parent = target.parent_path().string() + "/";
+    const auto overlaps = [&](const std::string& path) {
+      return parent.starts_with(path + "/") || path.starts_with(parent);
+    };
+    const bool is_former_copy =
+        parent.find("/" + std::string(stable_name_prefix)) != std::string::npos;
+    if (!is_former_copy && (target.filename().native().starts_with(stable_name_prefix) ||
+                            std::ranges::any_of(shared, overlaps)))
+      break;
+    source = source.parent_path();
+    target = target.parent_path();
+  }
+  return bind_mount_option(source, target);
 }
 
 }  // namespace
@@ -184,7 +196,8 @@ Result<ContainerLaunch> ContainerLaunch::prepare(const AttemptOrder& order, cons
   for (const std::string& option : gpu_options.value()) launch.add_arguments({option});
   for (const std::string& directory : directories)
     launch.add_arguments({bind_mount_option(directory, directory)});
-  if (mounts_project) launch.add_arguments({project_mount_option(project)});
+  directories.insert(launch.environment_["HOME"]);
+  if (mounts_project) launch.add_arguments({project_mount_option(project, directories)});
   if (*runtime == ContainerRuntime::docker || command.argv.front() == program_in_image)
     launch.add_arguments(
         {bind_mount_option(posix::installed_program(), program_in_image) + ",readonly"});

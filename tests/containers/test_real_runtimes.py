@@ -102,6 +102,19 @@ def test_a_job_has_its_files_variables_streams_and_exit_code(lab):
     assert (lab.work / "result").read_text() == "inside\nstaged\ntyped\n"
 
 
+@pytest.mark.parametrize("same_path", [False, True])
+def test_a_job_in_a_subdirectory_reads_and_writes_its_project(lab, same_path):
+    project = lab.base / f"project-{same_path}"
+    (project / "src").mkdir(parents=True)
+    (project / "config").write_text("above\n")
+    lab.bash("git init -q && git add config", cwd=project, check=True)
+    image = lab.work / lab.options[-1] if lab.runtime == "apptainer" else lab.options[-1]
+    top = project if same_path else ".."
+    ok(lab, "run", "--on", "lab2", "--image", image, *["--same-path"] * same_path, "--out", "../result", "--",
+       "sh", "-c", f"cat /marker {top}/config > {top}/result", cwd=project / "src")
+    assert (project / "result").read_text() == "inside\nabove\n"
+
+
 def test_an_array(lab):
     ok(lab, "run", *lab.options, "--array", "1-5", "--out", "part*", "--", "sh", "-c", "cp /marker part$GPL_TASK_ID")
     assert [(lab.work / f"part{task}").read_text() for task in range(1, 6)] == ["inside\n"] * 5
