@@ -127,8 +127,9 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 *--chdir*
 	The directory in which the script starts. A missing one is created in the job's copy.
 	A path inside the current directory refers to the job's copy, also in *--output* and
-	*--error*. Any other path refers to the job's machine, and files there are neither
-	uploaded nor downloaded. Under *gpl-slurm*(1), the directory must exist.
+	*--error*. So does a path elsewhere in the project, with *--same-path* or on a machine
+	that does not have the project. Any other path refers to the job's machine, and files
+	there are neither uploaded nor downloaded. Under *gpl-slurm*(1), the directory must exist.
 
 *--export*
 	For *sbatch*, see JOBS in *gpl-slurm*(1) instead.

@@ -339,6 +339,33 @@ void use_git_wrapper(const std::string& staged_files, posix::Command& command) {
       variable.insert(variable.find('=') + 1, command.working_folder + directory + ":");
 }
 
+/// The directives of a batch script can name paths elsewhere in the project, which are absolute.
+std::optional<PathTest> batch_project_test(const JobSpec& spec) {
+  const BatchScript* batch = spec.batch->get();
+  if (batch == nullptr || project_levels(spec) == 0) return std::nullopt;
+  const std::string top(ancestor_of(spec.folder, project_levels(spec)));
+  for (const std::string* path : {&batch->directory, &batch->output, &batch->error})
+    if (path->starts_with(top)) return PathTest{top, real_directory_test};
+  return std::nullopt;
+}
+
+/// On a machine without the project, those paths refer to the job's copy.
+BatchScript batch_script_of(const JobDescription& job, const AttemptSite& site) {
+  BatchScript batch = **job.spec.batch;
+  const std::optional<PathTest> project = batch_project_test(job.spec);
+  if (!project || (!*job.requirement.same_path && site.can_access(*project))) return batch;
+  const auto is_inside = [&](const std::string& path) {
+    return (path + "/").starts_with(project->first + "/");
+  };
+  const std::filesystem::path base =
+      (std::filesystem::path(job.spec.folder) / batch.directory).lexically_normal();
+  if (!is_inside(base)) return batch;
+  batch.directory = base.lexically_relative(job.spec.folder);
+  for (std::string* path : {&batch.output, &batch.error})
+    if (is_inside(*path)) *path = std::filesystem::path(*path).lexically_relative(base);
+  return batch;
+}
+
 /// Turns a script's name and arguments into the command that calls slurm::be_batch_script.
 void wrap_batch_script(const BatchScript& batch, const std::string& work_folder,
                        std::vector<std::string>& words) {
@@ -382,6 +409,8 @@ std::vector<PathTest> path_tests_of(const AttemptOrder& order, const AttemptSite
     for (const auto& [name, value] : order.description.spec.env)
       if (name == "HOME" || name == "TMPDIR") tests.emplace_back(value, F_OK);
   }
+  if (auto project = batch_project_test(order.description.spec))
+    tests.push_back(*std::move(project));
   std::erase_if(tests, [&](const PathTest& each) {
     return each.first.starts_with(site.options.state_folder + "/");
   });
@@ -487,7 +516,7 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
     words = {own_program, "__dev", *job.requirement.image ? "image" : "host", spec.name};
     source.asked.push_back({"GPL_SESSION", temp_folder + "/session"});
   }
-  if (const BatchScript* batch = spec.batch->get()) wrap_batch_script(*batch, work_folder, words);
+  if (*spec.batch) wrap_batch_script(batch_script_of(job, site), work_folder, words);
   if (is_build(job)) words.front() = posix::own_program();
   if (is_gang(job)) words.insert(words.begin(), {own_program, "__node"});
   if (is_gang(job) && project_levels(spec) > 0)

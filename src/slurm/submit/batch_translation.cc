@@ -380,7 +380,8 @@ class BatchTranslation {
       result_.notes.push_back(
           path +
           " is outside this directory, so it refers to the job's machine. Files "
-          "there are neither uploaded nor downloaded");
+          "there are neither uploaded nor downloaded. If the path is in the project and that "
+          "machine lacks it, the job's copy is used");
       break;
     }
   }
