@@ -41,7 +41,7 @@ TEST_CASE("data is named by its path's last part unless it is told otherwise") {
 }
 
 TEST_CASE("a name outside of the command's folder is refused") {
-  for (const char* text : {"x=../y", "x=/y", "x=", "..", ".", "/", "", "12:", "x=a//b"}) {
+  for (const char* text : {"x=..", "x=/y", "x=", "..", ".", "/", "", "12:", "x=a//b"}) {
     CAPTURE(text);
     CHECK(parse_data(text).error().code == Code::invalid);
   }

@@ -69,6 +69,9 @@ def compare(execute, seed, where, can_mount=True):
             break
         if "--same-path" in hints and not can_mount:
             return
+        if "--same-path" in hints:
+            # The hints after the job's end may concern files that it wrote into the real project.
+            hints = hinted_flags("".join(done.stderr.partition("add --same-path")[:2]))
         flags += hints
     assert actual == expected
 

@@ -241,6 +241,22 @@ def test_a_package_at_the_top_brings_no_decrypted_file_from_a_large_project(sh):
     assert sh(job("test ! -e ../secret; cat ../config", "--local --env PYTHONPATH=..")) == "one"
 
 
+@pytest.mark.parametrize("directives", ["-o ../logs/out", "--chdir=.. -o logs/out"])
+def test_directives_reach_the_copy_on_a_machine_without_the_project(sh, directives):
+    sh.write({"a.sbatch": f"#!/bin/sh\n#SBATCH {directives}\necho logged"})
+    assert sh("gpl run a.sbatch >&2; gpl get last; cat ../logs/out") == "logged"
+
+
+def test_a_path_through_a_link_to_the_project_gets_its_own_warning(sh):
+    said = sh.run("ln -s project ../../link; cd ../../link/exp; gpl run -- echo $PWD").stderr
+    assert f"or the real path {sh.top}" in said and not hinted_flags(said)
+
+
+def test_a_notification_has_the_same_path_too(sh):
+    number = int(sh(job("true", f"--same-path --notify 'cat {sh.top}/config'", "submit")))
+    assert sh(f"gpl wait -q {number}; gpl wait -q {number + 1}; gpl logs {number + 1}") == "one"
+
+
 def test_at_level_4_a_job_gets_only_the_current_directory(gpl):
     with project_lab(gpl, "user", settings="max_feature_level = 4\n") as lab:
         sh = Shell(lab["laptop"].execute).create()

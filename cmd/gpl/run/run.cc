@@ -263,7 +263,7 @@ Result<client::RunReport> run(client::Session* session, client::SubmissionReques
       wish && report.ok() && !report.value().interrupted && !report.value().failed_to_start())
     if (const auto job = summary_of(*session, report.value().job);
         job && status_of(*job).checkpoint != CheckpointState::saved)
-      voice.say("--checkpoint " + wish->folder + " was " + job->checkpoint +
+      voice.say("--checkpoint " + relative_path(wish->folder) + " was " + job->checkpoint +
                 (report.value().outcome && std::holds_alternative<Lost>(*report.value().outcome)
                      ? " before the job was lost. To save it sooner, pass --checkpoint-every"
                      : ". A checkpoint is saved only if the job writes files to that directory"));

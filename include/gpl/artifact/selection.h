@@ -55,7 +55,7 @@ struct Ignored {
   bool is_folder = false;
   std::string rule;  ///< ".gitignore line 3"
 
-  static constexpr const char* untracked = "gpl, because git does not track it";
+  static constexpr const char* untracked = "the rule that only tracked files come from above";
   static constexpr const char* decrypted = "gpl, because git may decrypt it";
 };
 

@@ -102,6 +102,11 @@ Status choose_layout(SubmissionRequest& request, Session* session, const Voice& 
             voice);
       return success();
     }
+    if (session->level() < decltype(JobSpec::layout)::added_in)
+      return Error{Code::unsupported,
+                   std::string(same_path ? "--same-path" : "a path above the current directory") +
+                       " needs gpl 0.4.0 on every machine of the cluster. Upgrade them, or leave "
+                       "the option out"};
   }
   // A repository in the home directory is no project, but git needs the names below it.
   const std::string git_top = artifact::work_tree_above(source).value_or(source + "/");

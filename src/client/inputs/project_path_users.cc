@@ -25,7 +25,8 @@ constexpr int max_unpacked_archives = 4;
 // The bits of a finding.
 constexpr std::uint64_t names_project = 1;
 constexpr std::uint64_t names_git_wrapper = 2;
-constexpr std::uint64_t finding_bits = names_project | names_git_wrapper;
+constexpr std::uint64_t names_alias = 4;
+constexpr std::uint64_t finding_bits = names_project | names_git_wrapper | names_alias;
 
 constexpr std::string_view git_stub = R"sh(#!/bin/sh
 PATH=$(printf %s "$PATH" | tr : '\n' | grep -v 'mirror/bin/*$' | paste -s -d : -) exec git "$@"
@@ -79,6 +80,16 @@ class PathUsers {
 
   bool uses_git_wrapper() const { return uses_git_wrapper_; }
 
+  bool has_alias() const { return !alias_.empty(); }
+
+  void warn_of_alias(const Voice& voice) const {
+    if (alias_user_.empty()) return;
+    const std::string warning =
+        "warning: " + alias_user_ + " reaches the project through the link in " + alias_ +
+        ", which may not lead to the job's copy. Use a relative path, or the real path " + top_;
+    request_.job.spec.calls ? say_once(top_, {warning}, voice) : voice.say(warning);
+  }
+
   /// Returns "" if nothing contains the path.
   std::string format_warning() const {
     constexpr std::size_t max_named = 3;
@@ -105,12 +116,15 @@ class PathUsers {
     const bool has_wrapper =
         project_levels(request_.job.spec) > 0 && artifact::mentions_path(text, "mirror/bin");
     const bool has_alias = !alias_.empty() && artifact::mentions_path(text, alias_);
-    return (has_alias || artifact::mentions_path(text, top_, environment_) ? names_project : 0) |
+    return (has_alias ? names_alias : 0) |
+           (artifact::mentions_path(text, top_, environment_) ? names_project : 0) |
            (has_wrapper ? names_git_wrapper : 0);
   }
 
   void add(const std::string& user, std::uint64_t finding) {
     if ((finding & names_project) != 0) users_.push_back(relative_path(user));
+    if ((finding & finding_bits & ~names_git_wrapper) == names_alias)
+      alias_user_ = relative_path(user);
     uses_git_wrapper_ = uses_git_wrapper_ || (finding & names_git_wrapper) != 0;
   }
 
@@ -158,6 +172,7 @@ class PathUsers {
   std::string alias_;  ///< the shell's path for `top_`, if it leads through a link
   std::string environment_;
   std::vector<std::string> users_;
+  std::string alias_user_;
   bool uses_git_wrapper_ = false;
   // Each is a hash of a file's state, with its finding in the lowest bits.
   std::vector<std::uint64_t> known_;
@@ -174,10 +189,11 @@ void notice_project_path(SubmissionRequest& request, const artifact::Selection& 
                          const Voice& voice) {
   JobSpec& spec = request.job.spec;
   if (!*spec.layout || request.skips_directory || is_home_or_root(request.source)) return;
-  if (*request.job.requirement.same_path && project_levels(spec) == 0) return;
   PathUsers users(request);
+  if (*request.job.requirement.same_path && project_levels(spec) == 0 && !users.has_alias()) return;
   users.search_options();
   users.search_files(selection.entries);
+  users.warn_of_alias(voice);
   // Many programs take the nearest .git for the top of the project, so no other job gets one here.
   if (users.uses_git_wrapper())
     request.attachments[std::string(artifact::GitCopy::wrapper_directory) + "/git"] = git_stub;

@@ -97,7 +97,7 @@ using RequirementFields = FieldTable<
     Field<&Requirement::locked, build, session, rerun_merged>,
     Field<&Requirement::hosts, notification, session, rerun_merged>,
     Field<&Requirement::is_exclusive, session, rerun>,
-    Field<&Requirement::same_path, session, rerun>>;
+    Field<&Requirement::same_path, notification, session, rerun>>;
 
 using DescriptionFields = FieldTable<
     Field<&JobDescription::shape, history, rerun>,

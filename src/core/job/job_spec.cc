@@ -50,8 +50,7 @@ Status validate_outputs(const std::vector<std::string>& outputs) {
     if (holds_nul(pattern)) return invalid_job("out: a NUL byte follows " + before_nul(pattern));
     if (pattern.front() == '/')
       return invalid_job("out: " + quoted_word(pattern) +
-                         " is an absolute path outside the project. Use a path relative to the "
-                         "job's directory");
+                         " is an absolute path. Use a path relative to the job's directory");
     if (climbs(pattern))
       return invalid_job("out: " + quoted_word(pattern) +
                          " is outside the job's directory. Remove the '..'");
