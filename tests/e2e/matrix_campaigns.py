@@ -31,7 +31,7 @@ def await_other_node():
     while len(os.listdir(arrivals)) < int(os.environ["WORLD_SIZE"]): time.sleep(0.02)
 def probe(*_):
     report = dict(os.environ, files=os.listdir(), directory=os.getcwd(), tty=os.isatty(0),
-                  locked=bool(importlib.util.find_spec("thing")),
+                  locked=bool(importlib.util.find_spec("thing")), above=os.listdir(".."),
                   input=sys.stdin.read() if "READ" in os.environ else "")
     os.makedirs("saved", exist_ok=True)
     with open("saved/state", "w") as file: file.write("x")
@@ -83,7 +83,7 @@ class Cell:
 
     def __init__(self, site, kind, option, directory):
         self.site, self.front, self.kind, self.client = site, site.nodes[0], kind, None
-        self.work, self.reports, self.log = directory / "work", directory / "reports", directory / "log"
+        self.work, self.reports, self.log = directory / "project/work", directory / "reports", directory / "log"
         self.options = keywords(*KINDS[kind][0], option)
         self.reports.mkdir()
         write_inputs(self.work)
@@ -225,5 +225,18 @@ def test_the_option_has_its_effect(site, tmp_path, kind, option):
     cell = Cell(site, kind, option, tmp_path)
     try:
         CHECKS[option](cell)
+    finally:
+        cell.end()
+
+
+@pytest.mark.parametrize("same_path", [False, True])
+@pytest.mark.parametrize("kind", KINDS)
+def test_the_job_starts_in_its_subdirectory_of_a_copy(site, tmp_path, kind, same_path):
+    cell = Cell(site, kind, None, tmp_path)
+    write_files(cell.work.parent, {".gpl.toml": "", "config.yaml": ""})
+    try:
+        cell.start(**({"same_path": True} if same_path else {}))
+        cell.all_see(lambda report: "config.yaml" in report["above"] and "ignored" not in report["files"] and
+                     (report["directory"] == str(cell.work)) == same_path)
     finally:
         cell.end()
