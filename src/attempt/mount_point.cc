@@ -1,4 +1,4 @@
-#include "gpl/attempt/mount_point.h"
+#include "attempt/mount_point.h"
 
 #include <fcntl.h>
 #include <sys/file.h>

@@ -2,8 +2,8 @@
 
 #include <optional>
 
+#include "attempt/mount_point.h"
 #include "gpl/attempt/guard_runner.h"
-#include "gpl/attempt/mount_point.h"
 
 namespace gpl::attempt {
 
