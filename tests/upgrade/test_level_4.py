@@ -28,3 +28,20 @@ def test_an_old_client_waits_for_an_array_of_gangs_but_cannot_attach(gpl, old): 
         assert state_of(first, job) == "ended"
         attached = first("attach", job)
         assert attached.returncode != 0 and b"Upgrade this client" in attached.stderr
+
+
+def test_a_job_from_a_subdirectory_gets_its_project_after_the_upgrade(gpl, old):  # noqa: F811
+    with cluster_of(gpl, [old] * 2) as (first, second):
+        first.bash("mkdir src; echo above > config; echo here > src/input; git init -q; git add .", check=True)
+
+        def run(*words):
+            return first("run", "--on", "lab2", *words, cwd=first.work / "src", text=True)
+        upgrade(first, gpl)
+        done = run("--out", "copy", "--", "cp", "input", "copy")
+        assert done.returncode == 0 and "until every machine runs gpl 0.4.0" in done.stderr, done.stderr
+        assert (first.work / "src/copy").read_text() == "here\n"
+        refused = run("--same-path", "--", "true")
+        assert refused.returncode != 0 and "pgrade" in refused.stderr, refused.stderr
+        upgrade(second, gpl)
+        eventually(lambda: run("--out", "../copy", "--", "cp", "../config", "../copy").returncode == 0)
+        assert (first.work / "copy").read_text() == "above\n"
