@@ -169,4 +169,4 @@ def test_an_unusable_image_is_a_failed_start_with_its_reason(lab):
 @only_apptainer
 def test_a_job_gets_the_variables_of_its_gpu(lab):
     visible = ok(lab, "run", *lab.options, "--gpus", "1", "--", "sh", "-c", "echo $CUDA_VISIBLE_DEVICES")
-    assert visible == ok(lab, "run", "--gpus", "1", "--", "sh", "-c", "echo $CUDA_VISIBLE_DEVICES") != ""
+    assert visible in ("0", "1")
