@@ -77,6 +77,7 @@ nav:
       - docs/internals/encryption.md
       - docs/internals/members.md
       - docs/internals/files.md
+      - docs/internals/projects.md
       - docs/internals/results.md
       - docs/internals/deleting.md
       - docs/internals/python.md
