@@ -48,7 +48,7 @@ struct GateRules {
   std::set<std::string> kept_paths = {};  ///< existing files that must not change
 };
 
-/// What a download may write above its target, apart from the files that a typed pattern matches.
+/// Restricts downloads above the target directory. Patterns from the command line are exempt.
 struct ParentRules {
   /// How many levels belong to the project. LinkRules::own_patterns count there.
   std::size_t project_levels = 0;

@@ -28,7 +28,7 @@ std::vector<std::string> with_equivalent_patterns(std::vector<std::string> patte
 
 /// Returns ParentRules::downloads for the current directory.
 std::set<std::string> read_parent_downloads();
-/// Adds the files above the current directory. The newest 100,000 are remembered.
+/// Adds the files above the current directory. The newest 4 MiB of stamps are kept.
 void record_parent_downloads(const std::vector<artifact::Entry>& files);
 
 }  // namespace gpl::client
