@@ -39,7 +39,7 @@ bool AttemptInput::put(std::uint64_t offset, std::string_view data, bool end) {
   if (known > data.size()) return true;
   data.remove_prefix(static_cast<std::size_t>(known));
   ended_ = end;
-  if (closed_) {
+  if (discards_) {
     taken_ += data.size();
     return true;
   }
@@ -70,9 +70,13 @@ void AttemptInput::write() {
 
 void AttemptInput::close() {
   closed_ = true;
+  pipe_.reset();
+}
+
+void AttemptInput::discard_rest() {
+  discards_ = true;
   taken_ += waiting_.size() - std::exchange(written_, 0);
   waiting_.clear();
-  pipe_.reset();
 }
 
 AttemptExec::AttemptExec(AttemptSite& site, const Fence& attempt, std::uint64_t number)
@@ -127,6 +131,7 @@ bool AttemptExec::put_input(const wire::to_keeper::Input& input) {
 void AttemptExec::carry_input() {
   input_room_.cancel();
   input_.write();
+  if (input_.awaits_discard()) input_.discard_rest();
   if (input_.wanted() >= 0) input_room_ = site_.watch(input_.wanted(), posix::Ready::write, [] {});
   if (!dropped_ && std::exchange(input_told_, input_.taken()) != input_.taken())
     news_.push_back(wire::from_keeper::InputTaken{attempt_, input_.taken(), number_});

@@ -38,10 +38,13 @@ class AttemptInput {
   int wanted() const;
   void write();
   bool open() const { return pipe_.valid(); }
-  /// The job has ended.
+  /// The job has ended, or has closed its input. What it did not get does not count as taken.
   void close();
+  bool awaits_discard() const { return closed_ && !discards_; }
+  /// After `close`: counts the rest of the input as taken, so that its writer is not blocked.
+  void discard_rest();
 
-  /// So much has been handed to the job, or would have been had it not closed its input.
+  /// The bytes that were handed to the job, or discarded.
   std::uint64_t taken() const { return taken_; }
 
  private:
@@ -51,6 +54,7 @@ class AttemptInput {
   std::uint64_t taken_ = 0;
   bool ended_ = false;   ///< after `waiting_` comes nothing
   bool closed_ = false;  ///< by the job
+  bool discards_ = false;
 };
 
 /// A command that somebody runs beside an attempt's own, in its environment, under a guard of its

@@ -236,6 +236,22 @@ TEST_CASE("much input arrives whole, and a job that closes its input takes all")
   }));
 }
 
+TEST_CASE("input that a job leaves behind at its exit does not count as taken") {
+  KeeperScene scene;
+  scene.start_keeper();
+  scene.connect();
+  auto order = scene.order_of(1, "head -c 1; exit 1");
+  order.description.spec.pass_stdin = true;
+  scene.order(order);
+  REQUIRE(scene.runs(1));
+  const std::string input(3'000'000, 'a');
+  scene.send(to::Input{scene.fence(1), 0, input, false});
+  CHECK(scene.outcome(1) == Outcome{Exited{1}});
+  const auto* taken = scene.find<from::InputTaken>(scene.fence(1));
+  REQUIRE(taken != nullptr);
+  CHECK(taken->offset < input.size());
+}
+
 TEST_CASE("input that was meant for an earlier attempt is asked for from the beginning") {
   KeeperScene scene;
   scene.start_keeper();

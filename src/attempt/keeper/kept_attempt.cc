@@ -27,6 +27,9 @@ namespace gpl::attempt {
 namespace {
 
 constexpr Duration silent_wait = seconds(10);
+/// A job also closes its input when it exits. If the rest counted as taken then, the client could
+/// drop the beginning, which the next attempt needs.
+constexpr Duration discard_input_after = seconds(3);
 constexpr Duration exec_grace = milliseconds(300);
 constexpr Duration closing_again = milliseconds(50);
 
@@ -89,6 +92,7 @@ std::optional<Moment> KeptAttempt::wake_at(Moment now) const {
     if (at && (!wake || *at < *wake)) wake = at;
   };
   if (running()) add(input_ends_at_);
+  if (running() && input_.awaits_discard()) add(discard_input_at_);
   if (closing()) add(now + closing_again);
   if (!over()) add(output_.wake_at());
   for (const auto& [number, exec] : execs_) add(exec->wake_at(now));
@@ -281,6 +285,10 @@ void KeptAttempt::carry_input(Moment now) {
       input_.end();
       if (!input_.open()) input_watch_.reset();
     }
+  }
+  if (input_.awaits_discard()) {
+    if (!discard_input_at_) discard_input_at_ = now + discard_input_after;
+    if (*discard_input_at_ <= now) input_.discard_rest();
   }
   const int wanted = input_.wanted();
   if (input_watch_) {

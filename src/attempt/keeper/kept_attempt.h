@@ -85,6 +85,7 @@ class KeptAttempt : public AttemptRun {
   std::optional<posix::Watch> input_watch_;
   std::optional<Moment> input_ends_at_;  ///< unless somebody is attached before
   std::optional<Moment> waits_since_;    ///< for a device
+  std::optional<Moment> discard_input_at_;
   bool wait_told_ = false;
   std::optional<Instant> started_at_;
   bool outcome_taken_ = false;
