@@ -16,7 +16,6 @@
 #include "gpl/artifact/made_files.h"
 #include "gpl/artifact/materialise.h"
 #include "gpl/artifact/placed_entries.h"
-#include "gpl/artifact/project_files.h"
 #include "gpl/attempt/attempt_folder.h"
 #include "gpl/attempt/lent_work.h"
 #include "gpl/core/text.h"
@@ -25,6 +24,7 @@
 #include "gpl/posix/file.h"
 #include "gpl/posix/file_system.h"
 #include "gpl/posix/job_files.h"
+#include "peer/storage/tree_listings.h"
 
 namespace gpl::peer {
 namespace {
@@ -60,68 +60,27 @@ Result<artifact::Digest> digest_of_tree(const ContentId& tree) {
   return *id;
 }
 
-/// Nothing when it is not in the store any more.
-std::optional<artifact::Manifest> manifest_of(const artifact::ChunkStore& store,
+/// Returns null if the tree is no longer in the store.
+std::shared_ptr<const TreeListing> listing_of(TreeListings& listings,
                                               const std::optional<ContentId>& tree) {
-  if (!tree) return std::nullopt;
-  if (tree->empty()) return artifact::Manifest();
+  if (!tree) return nullptr;
+  if (tree->empty()) return std::make_shared<TreeListing>();
   const Result<artifact::Digest> id = digest_of_tree(*tree);
-  Result<artifact::Manifest> manifest = id.ok() ? store.tree(id.value()) : id.error();
-  return manifest.ok() ? std::optional(std::move(manifest).value()) : std::nullopt;
+  return id.ok() ? listings.load(id.value()) : nullptr;
 }
 
-const artifact::TreeEntry* find_entry(const std::optional<artifact::Manifest>& tree,
-                                      const std::string& path) {
-  return tree ? tree->find(path) : nullptr;
+const artifact::TreeEntry* find_entry(const TreeListing* tree, const std::string& path) {
+  return tree != nullptr ? tree->manifest.find(path) : nullptr;
 }
 
-constexpr std::uint64_t most_shared_bytes = std::uint64_t{256} << 20U;
-constexpr std::size_t most_shared_entries = 20'000;
-
-/// Returns the number of entries and their bytes. The files that a job gets from the rest of its
-/// project do not count, so that they never decide whether it has an overlay.
-template <class Entry>
-std::pair<std::uint64_t, std::uint64_t> weight_of(const std::vector<Entry>& entries) {
-  std::uint64_t counts[2] = {};
-  std::uint64_t bytes[2] = {};
-  for (const Entry& entry : entries) {
-    const bool is_other = is_above(entry.path) || entry.path == former_path_link;
-    if (!is_other || entry.type != artifact::EntryType::directory) ++counts[is_other ? 1 : 0];
-    bytes[is_other ? 1 : 0] += entry.size_bytes;
-  }
-  // The factor leaves room for git's files.
-  return {counts[0] + (counts[1] > 2 * artifact::max_project_files ? counts[1] : 0),
-          bytes[0] + (bytes[1] > 2 * artifact::max_project_bytes ? bytes[1] : 0)};
-}
-
-/// Whether copies are kept for later attempts.
-template <class Entry>
-bool can_be_shared(const std::vector<Entry>& entries) {
-  const auto [count, bytes] = weight_of(entries);
-  return count <= most_shared_entries && bytes <= most_shared_bytes;
-}
-
-bool is_worth_unpacking(const artifact::Manifest& manifest) {
-  constexpr std::size_t few_entries = 200;
-  constexpr std::uint64_t few_bytes = std::uint64_t{8} << 20U;
-  const auto [count, bytes] = weight_of(manifest.entries);
-  return count > few_entries || bytes > few_bytes;
-}
-
-std::vector<artifact::Entry> entries_of(const artifact::Manifest& manifest) {
-  std::vector<artifact::Entry> entries;
-  entries.reserve(manifest.entries.size());
-  for (const artifact::TreeEntry& from : manifest.entries) {
-    artifact::Entry entry;
-    entry.path = from.path;
-    entry.type = from.type;
-    entry.mode = from.mode;
-    entry.size_bytes = from.size_bytes;
-    entry.mtime_ns = from.mtime_ns;
-    entry.link_target = from.link_target;
-    entries.push_back(std::move(entry));
-  }
-  return entries;
+/// Decides Overlay::unless_shared if that needs no decoding. `whole` is as for Staging::prepare.
+Staging::Overlay choose_overlay(TreeListings& listings, const ContentId& tree,
+                                Staging::Overlay wanted, const std::string& whole) {
+  if (!whole.empty() && find_entry(listing_of(listings, tree).get(), whole) != nullptr)
+    return Staging::Overlay::never;
+  const auto id = artifact::Digest::from_bytes(tree);
+  const auto known = id && wanted == Staging::Overlay::unless_shared ? listings.find(*id) : nullptr;
+  return known && !known->can_be_shared ? Staging::Overlay::gladly : wanted;
 }
 
 /// What cannot be made whole is removed. It may be whole already: the word of it was lost with the
@@ -155,7 +114,7 @@ Result<Staging::Files> stage(const artifact::ChunkStore& store, artifact::Unpack
       return Staging::Files{false, std::move(*lower)};
   Result<artifact::Manifest> loaded = store.tree(id.value());
   if (!loaded.ok()) return loaded.error();
-  const bool is_small = can_be_shared(loaded.value().entries);
+  const bool is_small = can_be_shared(loaded.value());
   const bool is_large = is_worth_unpacking(loaded.value());
   artifact::place_entries(loaded.value().entries, directory);
   const auto manifest = std::make_shared<const artifact::Manifest>(std::move(loaded).value());
@@ -193,7 +152,7 @@ bool has_content(const std::string& path, const artifact::TreeEntry& entry) {
 
 /// An upper layer also has what was only opened for writing, such as a database that was read. What
 /// cannot be told stays, as a result.
-void drop_unchanged(const AttemptFolder& attempt, const std::optional<artifact::Manifest>& tree,
+void drop_unchanged(const AttemptFolder& attempt, const TreeListing* tree,
                     const std::string& directory) {
   if (::faccessat(attempt.descriptor(), AttemptFolder::overlay_name, F_OK, 0) != 0) return;
   const Result<artifact::MadeFiles> upper =
@@ -212,9 +171,8 @@ void drop_unchanged(const AttemptFolder& attempt, const std::optional<artifact::
 }
 
 /// Sets `copy` to the tree's ID and JobLayout::directory if another attempt can use the copy now.
-Result<std::vector<wire::ResultFile>> gather(const artifact::ChunkStore& store,
-                                             const Subject& subject, StagingMode mode,
-                                             bool without_tree, ContentId& copy) {
+Result<std::vector<wire::ResultFile>> gather(TreeListings& listings, const Subject& subject,
+                                             StagingMode mode, bool without_tree, ContentId& copy) {
   const Result<AttemptFolder> opened = AttemptFolder::open(subject.path);
   if (!opened.ok()) return opened.error();
   const AttemptFolder& attempt = opened.value();
@@ -228,22 +186,22 @@ Result<std::vector<wire::ResultFile>> gather(const artifact::ChunkStore& store,
     if (!mark.value() && without_tree) mark = std::optional(attempt::StagedMark{ContentId(), 0});
     // Without it the command had not begun, and has made nothing.
     if (mark.value()) {
-      const std::optional<artifact::Manifest> tree = manifest_of(store, mark.value()->tree);
+      const auto tree = listing_of(listings, mark.value()->tree);
       // The cluster may no longer know the job.
       const JobLayout layout =
           subject.layout.directory.empty() && without_tree ? attempt.read_layout() : subject.layout;
       const std::string& directory = layout.directory;
-      drop_unchanged(attempt, tree, directory);
-      const auto staged = tree ? std::optional(entries_of(*tree)) : std::nullopt;
+      drop_unchanged(attempt, tree.get(), directory);
       const artifact::StartMark start{
-          mark.value()->changed_ns, staged ? &*staged : nullptr, [&](const artifact::Entry& file) {
+          mark.value()->changed_ns, tree ? &tree->entries : nullptr,
+          [&](const artifact::Entry& file) {
             return !has_content(
                 attempt.work_path() + "/" + placed_path(directory, file.path).value_or(""),
-                *tree->find(file.path));
+                *tree->manifest.find(file.path));
           }};
       const Result<bool> is_as_staged = attempt.collect(start, layout);
       if (!is_as_staged.ok()) return is_as_staged.error();
-      if (is_as_staged.value() && can_be_shared(*staged) && !mark.value()->tree->empty())
+      if (is_as_staged.value() && tree && tree->can_be_shared && !mark.value()->tree->empty())
         copy = *mark.value()->tree + directory;
     }
     Status written = attempt.write_collected({subject.job, subject.task, posix::wall_clock()});
@@ -275,10 +233,11 @@ Result<std::vector<wire::ResultFile>> made_so_far(const artifact::ChunkStore& st
   const auto mark = folder.ok() ? folder.value().staged() : folder.error();
   if (!mark.ok()) return mark.error();
   const attempt::StagedMark began = mark.value().value_or(attempt::StagedMark());
-  const std::vector<artifact::Entry> staged =
-      entries_of(manifest_of(store, began.tree).value_or(artifact::Manifest()));
+  TreeListings listings(store);
+  auto tree = listing_of(listings, began.tree);
+  if (!tree) tree = std::make_shared<TreeListing>();
   const auto made = attempt::read_work(path, [&](const std::string& work) {
-    return artifact::made_files(work, {began.changed_ns, &staged}, layout.directory);
+    return artifact::made_files(work, {began.changed_ns, &tree->entries}, layout.directory);
   });
   if (!made.ok()) return made.error();
   std::vector<wire::ResultFile> files;
@@ -291,6 +250,7 @@ Staging::Staging(Pool& pool, const artifact::ChunkStore& store, artifact::Unpack
     : pool_(pool),
       store_(store),
       unpacked_(unpacked),
+      listings_(std::make_shared<TreeListings>(store)),
       attempts_folder_(std::move(attempts_folder)) {
   remove_old();
 }
@@ -334,11 +294,10 @@ void Staging::prepare(const Fence& fence, ContentId tree, Prepared done, Overlay
   asked.strand.ask(
       [path = AttemptFolder::staged_path_of(attempts_folder_, fence), tree = std::move(tree),
        interrupted = asked.interrupted, overlay, whole = std::move(whole), usage = std::move(usage),
-       directory = std::move(directory), &store = store_, &unpacked = unpacked_] {
-        const bool is_in_tree =
-            !whole.empty() && find_entry(manifest_of(store, tree), whole) != nullptr;
-        return stage(store, unpacked, path, tree, is_in_tree ? Overlay::never : overlay, usage,
-                     directory, [&] { return interrupted->load(); });
+       directory = std::move(directory), &store = store_, &unpacked = unpacked_,
+       listings = listings_] {
+        return stage(store, unpacked, path, tree, choose_overlay(*listings, tree, overlay, whole),
+                     usage, directory, [&] { return interrupted->load(); });
       },
       [this, fence, interrupted = asked.interrupted,
        done = std::move(done)](const Result<Files>& staged) {
@@ -378,9 +337,9 @@ void Staging::collect(JobId job, TaskId task, Fence fence, StagingMode mode, Fou
     ContentId copy;
   };
   attempt(fence).strand.ask(
-      [subject, mode, without_tree, &store = store_] {
+      [subject, mode, without_tree, listings = listings_] {
         Gathered gathered{std::vector<wire::ResultFile>(), {}};
-        gathered.files = gather(store, subject, mode, without_tree, gathered.copy);
+        gathered.files = gather(*listings, subject, mode, without_tree, gathered.copy);
         return gathered;
       },
       [this, subject, found = std::move(found), cleared = std::move(cleared)](Gathered gathered) {

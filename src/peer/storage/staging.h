@@ -22,6 +22,8 @@
 
 namespace gpl::peer {
 
+class TreeListings;
+
 /// What of an attempt waits to be fetched, ordered by path.
 Result<std::vector<wire::ResultFile>> result_files(const attempt::AttemptFolder& attempt,
                                                    TaskId task);
@@ -97,6 +99,7 @@ class Staging {
   Pool& pool_;
   const artifact::ChunkStore& store_;
   artifact::UnpackedTrees& unpacked_;
+  std::shared_ptr<TreeListings> listings_;  // Work in the pool may outlive this object.
   std::string attempts_folder_;
   std::map<Fence, std::unique_ptr<Attempt>> attempts_;
 };
