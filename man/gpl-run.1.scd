@@ -1067,8 +1067,13 @@ If the job edits a file whose committed content is absent, *diff* reports it as 
 if it deletes one, *diff* fails. The content of unmodified files is left out while a
 _.gplignore_ withholds a modified one. Tracked files that were not staged count as unmodified.
 
-A job from a subdirectory has _.git/mirror/bin/git_, the wrapper of gpl 0.3.0, only if its
-command or a staged file mentions mirror/bin. It runs git unchanged.
+*status* lists only the untracked files that the job has. Those from above the submitted directory
+need *--stage*.
+
+For a job from a subdirectory, _.git/mirror/bin/git_, the wrapper of gpl 0.3.0, runs git unchanged.
+It is always at the top of the work tree. It is also in the submitted directory if the command or a
+staged file mentions mirror/bin. Other jobs have no _.git_ there, because many programs would take
+it for the top of the project.
 
 Each submodule gets its own minimal _.git_. Filters configured by the repository are not
 run, so a file that needs one may appear modified.

@@ -90,6 +90,14 @@ def test_real_git_works_and_the_stub_exists_only_if_it_is_mentioned(sh, where):
     assert sh(job(stub, where)) == "exp/"
     sh.write({"script": stub})
     assert sh(job("sh script", where)) == "exp/"
+    sh.write({"git": '#!/bin/sh\nexec .git/mirror/bin/git "$@"\n'})
+    assert sh(job("chmod +x git; PATH=$PWD:$PATH timeout 20 git rev-parse --show-prefix", where)) == "exp/"
+
+
+@everywhere
+def test_the_stub_is_always_in_the_git_directory(sh, where):
+    script = 'name=mirror; test ! -e .git; "$(git rev-parse --git-dir)/$name/bin/git" rev-parse --show-prefix'
+    assert sh(job(script, where)) == "exp/"
 
 
 @everywhere

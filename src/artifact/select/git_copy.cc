@@ -159,7 +159,7 @@ class GitCopyMaker {
   GitCopyMaker(std::string top, const WorkTree& tree, std::string to, std::string prefix)
       : top_(std::move(top)), tree_(tree), to_(std::move(to)), prefix_(std::move(prefix)) {}
 
-  Status make(std::string_view index) {
+  Status make(std::string_view index, bool has_stub) {
     write(GitCopy::sign, "Made by gpl for a job: gpl-run(1), GIT.\n");
     for (const char* folder : {"/.git/refs", "/.git/objects/pack"})
       if (status_.ok()) status_ = posix::make_folders(to_ + folder, 0755);
@@ -183,6 +183,8 @@ class GitCopyMaker {
     write(".git/info/exclude", "/.gpl/\n");
     configure(branch, can_find_renames);
     if (!prefix_.empty()) write_stand_ins();
+    if (has_stub)
+      write(std::string(GitCopy::wrapper_directory) + "/git", GitCopy::wrapper_stub, 0755);
     return status_;
   }
 
@@ -477,6 +479,7 @@ GitCopy::GitCopy(const std::string& folder, bool has_layout)
     : top_(work_tree_above(folder).value_or("")) {
   if (top_.empty()) return;
   prefix_ = (folder + "/").substr(top_.size());
+  has_stub_ = !prefix_.empty();
   if (has_layout) subdirectory_ = ancestor_of(std::exchange(prefix_, {}), 1);
   std::string common = top_ + ".git";
   if (modified_ns(common + "/config") == 0)
@@ -589,10 +592,11 @@ Result<GitCopy::Head> GitCopy::add_to(Selection& selection, const std::string& c
   tree.index = parse_index_listing(listing.value());
   match_index(tree, selection, at, prefix_);
   const std::string index = encode_index(tree.index, tree.commit.size() / 2);
-  const Result<std::string> kept = cached_git_directory(
-      cache_folder, "plain" + prefix_ + key_ + index, [&](const std::string& fresh) {
-        return GitCopyMaker(top_, tree, fresh, prefix_).make(index);
-      });
+  const Result<std::string> kept =
+      cached_git_directory(cache_folder, (has_stub_ ? "stub" : "plain") + prefix_ + key_ + index,
+                           [&](const std::string& fresh) {
+                             return GitCopyMaker(top_, tree, fresh, prefix_).make(index, has_stub_);
+                           });
   if (!kept.ok()) return kept.error();
   std::vector<Entry> entries;
   if (Status listed = list_below(kept.value() + "/", ".git", entries); !listed.ok())

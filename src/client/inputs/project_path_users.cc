@@ -28,10 +28,6 @@ constexpr std::uint64_t names_git_wrapper = 2;
 constexpr std::uint64_t names_alias = 4;
 constexpr std::uint64_t finding_bits = names_project | names_git_wrapper | names_alias;
 
-constexpr std::string_view git_stub = R"sh(#!/bin/sh
-PATH=$(printf %s "$PATH" | tr : '\n' | grep -v 'mirror/bin/*$' | paste -s -d : -) exec git "$@"
-)sh";
-
 class PathUsers {
  public:
   explicit PathUsers(const SubmissionRequest& request)
@@ -196,7 +192,8 @@ void notice_project_path(SubmissionRequest& request, const artifact::Selection& 
   users.warn_of_alias(voice);
   // Many programs take the nearest .git for the top of the project, so no other job gets one here.
   if (users.uses_git_wrapper())
-    request.attachments[std::string(artifact::GitCopy::wrapper_directory) + "/git"] = git_stub;
+    request.attachments[std::string(artifact::GitCopy::wrapper_directory) + "/git"] =
+        artifact::GitCopy::wrapper_stub;
   std::string warning = users.format_warning();
   if (warning.empty() || *request.job.requirement.same_path) return;
   JobLayout& layout = **spec.layout;
