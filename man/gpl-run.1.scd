@@ -1072,8 +1072,8 @@ need *--stage*.
 
 For a job from a subdirectory, _.git/mirror/bin/git_, the wrapper of gpl 0.3.0, runs git unchanged.
 It is always at the top of the work tree. It is also in the submitted directory if the command or a
-staged file mentions mirror/bin. Other jobs have no _.git_ there, because many programs would take
-it for the top of the project.
+staged file mentions mirror/bin. Otherwise the submitted directory has no _.git_, because many
+programs would take it for the top of the project.
 
 Each submodule gets its own minimal _.git_. Filters configured by the repository are not
 run, so a file that needs one may appear modified.

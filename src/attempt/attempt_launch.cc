@@ -325,7 +325,7 @@ DeviceTry take_allocated(const AttemptOrder& order, const AttemptSite& site,
   return tried;
 }
 
-/// For the trees of gpl 0.3.0. On a machine without git, programs must still find that it is
+/// For trees without a layout. On a machine without git, programs must still find that it is
 /// missing.
 void use_git_wrapper(const std::string& staged_files, posix::Command& command) {
   if (!posix::value_in(command.environment, "GPL_GIT_COMMIT")) return;

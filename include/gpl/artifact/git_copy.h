@@ -21,13 +21,8 @@ class GitCopy {
   static constexpr const char* sign = ".git/gpl";  ///< a file that no other repository has
   /// Where gpl 0.3.0 had a wrapper of git, in the copy of a subdirectory.
   static constexpr const char* wrapper_directory = ".git/mirror/bin";
-  /// The git on the PATH may be the job's own wrapper, which calls this again.
-  static constexpr const char* wrapper_stub = R"sh(#!/bin/sh
-[ -z "$GPL_GIT_WRAPPED" ] || exec "$(command -pv git)" "$@"
-git=$(PATH=${PATH##*mirror/bin:}; command -v git) || { echo "git: command not found" >&2; exit 127; }
-export GPL_GIT_WRAPPED=1
-exec "$git" "$@"
-)sh";
+  /// A script for that directory, which runs git unchanged.
+  static const char* const wrapper_stub;
 
   struct Head {
     std::string commit;  ///< "": there is none, and nothing was added

@@ -475,6 +475,20 @@ Status list_below(const std::string& root, const std::string& path, std::vector<
 
 }  // namespace
 
+// A git on the PATH may be the job's own wrapper, which calls this script again.
+const char* const GitCopy::wrapper_stub = R"sh(#!/bin/sh
+set -f
+IFS=: git=
+for directory in ${PATH##*mirror/bin:} $PATH; do
+  [ -f "$directory/git" ] && [ -x "$directory/git" ] && [ ! "$directory/git" -ef "$0" ] || continue
+  git=$directory/git
+  case $GPL_GIT_WRAPPED: in *":$git:"*) ;; *) break ;; esac
+done
+[ -n "$git" ] || { echo "git: command not found" >&2; exit 127; }
+export GPL_GIT_WRAPPED="$GPL_GIT_WRAPPED:$git"
+exec "$git" "$@"
+)sh";
+
 GitCopy::GitCopy(const std::string& folder, bool has_layout)
     : top_(work_tree_above(folder).value_or("")) {
   if (top_.empty()) return;
