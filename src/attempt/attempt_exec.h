@@ -38,7 +38,7 @@ class AttemptInput {
   int wanted() const;
   void write();
   bool open() const { return pipe_.valid(); }
-  /// The job has ended, or has closed its input. What it did not get does not count as taken.
+  /// The job has ended, or has closed its input. Undelivered input does not count as taken.
   void close();
   bool awaits_discard() const { return closed_ && !discards_; }
   /// After `close`: counts the rest of the input as taken, so that its writer is not blocked.

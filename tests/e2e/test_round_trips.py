@@ -72,6 +72,6 @@ def test_a_retry_gets_a_large_input_again(far):
 
 def test_input_that_a_failing_attempt_did_not_read_does_not_prevent_the_retry(far):
     node, _ = far
-    reader = '[ "$GPL_ATTEMPT" = 1 ] && head -c 15M >/dev/null && exec <&- && sleep 0.2 && exit 1; wc -c'
+    reader = '[ "$GPL_ATTEMPT" = 1 ] && { sleep 4 >log & head -c 15M >/dev/null; exit 1; }; wc -c'
     counted = ok(node, "run", "--stdin", "--retries", "1", "--", "sh", "-c", reader, input=bytes(30 << 20))
     assert int(counted) == 30 << 20

@@ -92,7 +92,7 @@ std::optional<Moment> KeptAttempt::wake_at(Moment now) const {
     if (at && (!wake || *at < *wake)) wake = at;
   };
   if (running()) add(input_ends_at_);
-  if (running() && input_.awaits_discard()) add(discard_input_at_);
+  if (runs_without_input()) add(discard_input_at_);
   if (closing()) add(now + closing_again);
   if (!over()) add(output_.wake_at());
   for (const auto& [number, exec] : execs_) add(exec->wake_at(now));
@@ -286,7 +286,7 @@ void KeptAttempt::carry_input(Moment now) {
       if (!input_.open()) input_watch_.reset();
     }
   }
-  if (input_.awaits_discard()) {
+  if (runs_without_input()) {
     if (!discard_input_at_) discard_input_at_ = now + discard_input_after;
     if (*discard_input_at_ <= now) input_.discard_rest();
   }
@@ -381,6 +381,10 @@ void KeptAttempt::read(std::size_t stream) {
   if (output_.wanted(which) < 0) return;
   output_.read(which, site().loop.now());
   if (!output_.open(which)) output_watches_[stream].reset();
+}
+
+bool KeptAttempt::runs_without_input() const {
+  return running() && !ended() && !ending() && input_.awaits_discard();
 }
 
 void KeptAttempt::write_input() {

@@ -74,6 +74,7 @@ class KeptAttempt : public AttemptRun {
   void record_unfinished_save();
   void tell_user(const std::string& message);
   void read(std::size_t stream);
+  bool runs_without_input() const;
   void write_input();
 
   std::optional<WriteOrder> write_order_;
