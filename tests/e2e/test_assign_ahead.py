@@ -4,6 +4,7 @@ import os
 import signal
 import statistics
 import subprocess
+import threading
 
 import pytest
 from capabilities import needs
@@ -185,7 +186,9 @@ def test_a_burst_of_calls_shares_its_syncs(cluster, option, limit):
         try:
             for _ in pids:
                 assert b"attached" in tracer.stderr.readline()
-            script(node.place, f"COUNT = {count}", burst)
+            # strace reports each new process, and stops them all once this pipe is full.
+            threading.Thread(target=tracer.stderr.read, daemon=True).start()
+            script(node.place, f"COUNT = {count}", burst, timeout=300)
         finally:
             tracer.terminate()
     calls = collections.Counter(line.split()[1].partition("(")[0] for line in log.read_text().splitlines())

@@ -88,6 +88,9 @@ def test_a_submit_does_not_wait_for_the_peer_and_a_cancel_withdraws_it(alone):
             open("{gate.path}", "w").close()
             future.result(), os.remove("../ran"), os.remove("{gate.path}")
         assert was_early and (future.job is None or gpulayer.job(future.job).wait() == 130)
+        # The call may have started before the peer read its withdrawal. With the gate closed, only that can end it.
+        do.remote("1")
+        subprocess.run(["gpl", "wait", "-q", "all"])
         open("{gate.path}", "w").close()
         assert do.remote("time.sleep(0.5) or 1") == 1 and not os.path.exists("../ran")""")
 
