@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "marked_processes.h"
+#include "peer/storage/tree_listings.h"
 #include "scene_parts.h"
 
 TEST_SUITE("staging") {
@@ -90,6 +91,21 @@ std::vector<std::string> found_paths(const Files& files) {
 }
 
 }  // namespace
+
+TEST_CASE("a tree that is requested repeatedly stays decoded until another one is requested") {
+  StagingParts parts;
+  TreeListings listings(parts.store);
+  const auto first = *artifact::Digest::from_bytes(parts.small_tree());
+  const auto second =
+      *artifact::Digest::from_bytes(put_tree(parts.store, {{tree_file("c", "c")}}, {"c"}));
+  CHECK(listings.load(first).use_count() == 1);
+  const auto kept = listings.load(first);
+  CHECK((listings.load(first) == kept));
+  CHECK(kept->entries.size() == 3);
+  CHECK(listings.load(second)->entries.size() == 1);
+  CHECK(kept.use_count() == 1);
+  CHECK((listings.load(artifact::digest_of("no tree")) == nullptr));
+}
 
 TEST_CASE("a prepared attempt has its tree in work") {
   StagingParts parts;

@@ -73,14 +73,14 @@ const artifact::TreeEntry* find_entry(const TreeListing* tree, const std::string
   return tree != nullptr ? tree->manifest.find(path) : nullptr;
 }
 
-/// Decides Overlay::unless_shared if that needs no decoding. `whole` is as for Staging::prepare.
+/// Returns `never` or `gladly`. `whole` is as for Staging::prepare.
 Staging::Overlay choose_overlay(TreeListings& listings, const ContentId& tree,
                                 Staging::Overlay wanted, const std::string& whole) {
-  if (!whole.empty() && find_entry(listing_of(listings, tree).get(), whole) != nullptr)
-    return Staging::Overlay::never;
-  const auto id = artifact::Digest::from_bytes(tree);
-  const auto known = id && wanted == Staging::Overlay::unless_shared ? listings.find(*id) : nullptr;
-  return known && !known->can_be_shared ? Staging::Overlay::gladly : wanted;
+  if (whole.empty() && wanted != Staging::Overlay::unless_shared) return wanted;
+  const auto listing = listing_of(listings, tree);
+  if (!whole.empty() && find_entry(listing.get(), whole) != nullptr) return Staging::Overlay::never;
+  if (wanted != Staging::Overlay::unless_shared) return wanted;
+  return listing && !listing->can_be_shared ? Staging::Overlay::gladly : Staging::Overlay::never;
 }
 
 /// What cannot be made whole is removed. It may be whole already: the word of it was lost with the
@@ -118,8 +118,7 @@ Result<Staging::Files> stage(const artifact::ChunkStore& store, artifact::Unpack
   const bool is_large = is_worth_unpacking(loaded.value());
   artifact::place_entries(loaded.value().entries, directory);
   const auto manifest = std::make_shared<const artifact::Manifest>(std::move(loaded).value());
-  const bool overlays = overlay == Staging::Overlay::gladly ||
-                        (overlay == Staging::Overlay::unless_shared && !is_small);
+  const bool overlays = overlay == Staging::Overlay::gladly;
   const bool is_damaged =
       store.has_missed_content() && unpacked.is_damaged(id.value(), *manifest, directory);
   const bool unpacks = !is_damaged && is_large &&

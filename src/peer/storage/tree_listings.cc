@@ -56,14 +56,9 @@ std::vector<artifact::Entry> entries_of(const artifact::Manifest& manifest) {
   return entries;
 }
 
-std::shared_ptr<const TreeListing> TreeListings::find(const artifact::Digest& tree) const {
-  const std::lock_guard lock(mutex_);
-  return latest_ == tree ? kept_ : nullptr;
-}
-
 std::shared_ptr<const TreeListing> TreeListings::load(const artifact::Digest& tree) {
   constexpr std::size_t max_kept_entries = 100'000;
-  if (auto kept = find(tree)) return kept;
+  if (const std::lock_guard lock(mutex_); kept_ && latest_ == tree) return kept_;
   Result<artifact::Manifest> manifest = store_.tree(tree);
   if (!manifest.ok()) return nullptr;
   auto listing = std::make_shared<TreeListing>();

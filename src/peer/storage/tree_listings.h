@@ -31,12 +31,10 @@ class TreeListings {
 
   /// Returns null if the tree cannot be read.
   std::shared_ptr<const TreeListing> load(const artifact::Digest& tree);
-  /// Returns null unless the tree is the one that is kept.
-  std::shared_ptr<const TreeListing> find(const artifact::Digest& tree) const;
 
  private:
   const artifact::ChunkStore& store_;
-  mutable std::mutex mutex_;
+  std::mutex mutex_;
   std::optional<artifact::Digest> latest_;
   std::shared_ptr<const TreeListing> kept_;  ///< of `latest_`, or null
 };
