@@ -18,7 +18,8 @@ Other peers first copy all that only this one has: the inputs and secrets of unf
 jobs, checkpoints, logs and output files, including those that *--out* does not name. A peer
 with the role worker, or without room, takes no copies. The hand-over ends when it has made
 no progress for 30 seconds. The command then fails if an unfinished job would lose data.
-Otherwise it names the last copies that it deletes, for up to 20 jobs. Below feature level 4, only logs and
+Otherwise it names the last copies that it deletes, for up to 20 jobs, apart from files that
+were downloaded. Below feature level 4, only logs and
 *--out* files are handed over, and only from the machine that produced them.
 
 A leaving peer accepts no results from ephemeral workers. The hand-over of those that it

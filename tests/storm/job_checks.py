@@ -114,13 +114,13 @@ class JobCheck:
             return job.stdin_bytes and self._had(["hand-back"], self.hosts or None)
         return kind == "cancelled" and self.row["job"] in self.lab.cancelled
 
-    def _was_named_by_leave(self, job, message):
+    def _was_named_by_leave(self, job, message, needs_name=True):
         """Whether gpl leave named what it could not hand over, and a fault kept the others from taking it."""
         number, blamed = self.rows[job.key][0]["job"], re.findall(r"lost with (?:machine )?(\w+)", message)
         permanent = [host.name for host in self.lab.peers]
         return any(
             process.host_name in blamed and process.label == "leave" and process.returncode == 0
-            and re.search(rf"job {number}\b|older job", process.error_output.decode())
+            and (not needs_name or re.search(rf"job {number}\b|older job", process.error_output.decode()))
             and self.lab.history.had(hosts=[*permanent, process.host_name], since=process.started - AFTERMATH_SECONDS)
             for process in self.lab.guest.processes)
 
@@ -150,7 +150,9 @@ class JobCheck:
         for process in (logs, get):
             if process.returncode == 0 or not self.is_whole:
                 continue
-            if self._was_named_by_leave(self.job, process.error_output.decode()):
+            # gpl leave does not name files that were downloaded.
+            is_delivered = process is get and all((self.job.directory / "out" / name).exists() for name in self.job.files())
+            if self._was_named_by_leave(self.job, process.error_output.decode(), needs_name=not is_delivered):
                 self._check_kept_files(get, target)
                 continue
             if not self._evicted_files(process) and not self._is_documented_loss(process):
