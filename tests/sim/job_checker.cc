@@ -163,7 +163,8 @@ void JobChecker::check_copy(const command::Copied& copied, const ClusterState& s
 void JobChecker::leads(const std::string& name, raft::Term term, const ClusterState& state) {
   for (const auto& [request, known] : acknowledged_) {
     // One that slept through an election may still think that it leads its old term.
-    if (known.term > term) continue;
+    // A follower may apply and acknowledge an entry of this term before the new leader applies it.
+    if (known.term >= term) continue;
     const bool pruned = pruned_ && ended_.contains(known.job);
     if (state.find_request(request) == known.job || pruned) continue;
     world_.violate(name + " leads and does not know " + name_of(known.job) +
@@ -190,7 +191,7 @@ void JobChecker::look_at_history(const std::string& name, const peer::Replica& m
 }
 
 void JobChecker::settled(raft::Term term, const ClusterState& state, bool jobs_end) {
-  leads("the settled leader", term, state);
+  leads("the settled leader", term + 1, state);  // It has applied its own term too.
   if (!jobs_end) return;
   state.for_each_job([&](const JobRecord& job) {
     if (!job.has_ended() && can_end(state, job)) world_.violate(name_of(job.id) + " has not ended");
