@@ -151,7 +151,8 @@ class JobCheck:
             if process.returncode == 0 or not self.is_whole:
                 continue
             # gpl leave does not name files that were downloaded.
-            is_delivered = process is get and all((self.job.directory / "out" / name).exists() for name in self.job.files())
+            is_delivered = process is get and all(
+                (self.job.directory / "out" / name).exists() for name in self.job.files())
             if self._was_named_by_leave(self.job, process.error_output.decode(), needs_name=not is_delivered):
                 self._check_kept_files(get, target)
                 continue
