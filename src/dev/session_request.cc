@@ -36,12 +36,9 @@ void inherit_job(JobDescription& job, const client::ChosenJob& origin) {
     spec.stage = old.spec.stage;
     spec.data = old.spec.data;
   }
-  for (const JobInput& input : *old.spec.inputs) {
-    if (is_value_input(old.spec, input)) continue;
-    spec.inputs->push_back(input);
-    if (std::ranges::count(job.after, input.job, &Dependency::job) == 0)
-      job.after.push_back({input.job, After::any});
-  }
+  for (const JobInput& input : *old.spec.inputs)
+    if (!is_value_input(old.spec, input)) spec.inputs->push_back(input);
+  depend_on_inputs(job);
   job.has_lines = old.has_lines && !old.spec.calls;
   // The task keeps its number, and with it its line and its checkpoint.
   if (origin.tasks) job.shape = Array{*origin.tasks, std::nullopt};

@@ -206,8 +206,18 @@ struct TaskResults {
   bool has_files = false;           ///< output files
   bool has_declared_files = false;  ///< output files that `--out` names, which get a second copy
   Hint<3, PeerId> holder = {};      ///< the permanent peer to which an ephemeral worker handed them
+  /// The output files have at least `bytes_of_size_class`. It is coarse, so that tasks share rows.
+  Hint<5, std::uint8_t> size_class = {};
   friend bool operator==(const TaskResults&, const TaskResults&) = default;
 };
+
+inline constexpr std::uint8_t max_size_class = 5;
+/// 0, 4 MiB, 64 MiB, 1 GiB, and so on.
+constexpr std::uint64_t bytes_of_size_class(std::uint8_t size_class) {
+  return size_class == 0 || size_class > max_size_class
+             ? 0
+             : std::uint64_t{1} << (18U + 4U * size_class);
+}
 
 /// Tasks of a placing that ended alike.
 struct TasksEnd {

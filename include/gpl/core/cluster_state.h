@@ -185,6 +185,8 @@ struct JobRecord {
   /// The row that the task's next checkpoint replaces, or else `checkpoint_of`. It differs from
   /// that if the row has only output files.
   const command::Checkpoint* latest_save_of(TaskId task) const;
+  /// The trees of all generations of all tasks.
+  std::vector<ContentId> checkpoint_trees() const;
   /// The files that it begins with.
   const ContentId& tree_of(TaskId task) const;
   /// Compares what the descriptions say.

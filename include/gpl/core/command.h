@@ -202,6 +202,16 @@ struct Withdraw {
 /// The next try of a task begins with these files. Refused unless the attempt is under way, and the
 /// task's files until now are `was`: what is said late changes nothing.
 struct Checkpoint {
+  struct Older {
+    Fence attempt;
+    ContentId tree;
+    std::vector<PeerId> holders;
+    Instant at;
+    friend bool operator==(const Older&, const Older&) = default;
+  };
+  /// Which checkpoint remains as the task's previous generation.
+  enum class Keeps : std::uint8_t { nothing = 0, replaced = 1, older = 2 };
+
   Fence attempt;
   ContentId tree;  ///< the job's, with the checkpoint's folder as it is now
   ContentId was;
@@ -213,6 +223,9 @@ struct Checkpoint {
   /// It holds just the output files of a node of a gang, which still resumes from node 0's.
   Since<4, bool> has_only_outputs = {};
   Hint<4, bool> has_outputs = {};  ///< it holds files that `--out` names
+  Hint<5, Keeps> keeps = {};
+  Hint<5, ContentId> older_was = {};         ///< the previous generation until now
+  Hint<5, std::optional<Older>> older = {};  ///< only in the state: the previous generation
 
   friend bool operator==(const Checkpoint&, const Checkpoint&) = default;
 };

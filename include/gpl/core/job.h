@@ -59,6 +59,20 @@ struct ServiceUse {
   friend bool operator==(const ServiceUse&, const ServiceUse&) = default;
 };
 
+/// The files from which `gpl rerun --resume` continues.
+enum class Generation : std::uint8_t {
+  latest = 0,
+  previous = 1,
+  unsaved = 2,  ///< the latest, with the newer files that the job's machine still has
+};
+
+/// What the line of a task stands for.
+enum class LineUse : std::uint8_t {
+  argument = 0,  ///< --each-line
+  file = 1,      ///< --each-file: a relative path in the data set of kind `task_files`
+  chunk = 2,     ///< --chunk: FIRST-LAST
+};
+
 /// A folder of a job that outlives its attempts.
 struct CheckpointWish {
   static constexpr std::uint64_t most_tasks = 1000;  ///< the state has a row for each
@@ -69,10 +83,10 @@ struct CheckpointWish {
   Since<4, bool> resumes = {};
   /// Another job's files fill the directory at the start. The peer that admits the job sets it.
   Hint<4, bool> is_given = {};
+  /// `folder` is a glob or ".". A checkpoint then has only the matching files that the job changed.
+  Since<5, bool> is_pattern = {};
+  Since<5, Generation> generation = {};  ///< requires `resumes`
 
-  bool covers(std::string_view path) const {
-    return path.starts_with(folder) && (path.size() == folder.size() || path[folder.size()] == '/');
-  }
   friend bool operator==(const CheckpointWish&, const CheckpointWish&) = default;
 };
 
@@ -126,6 +140,8 @@ struct JobDescription {
   /// Set in a job that builds the locked environment of this other job; never by a client.
   Since<4, JobId> builds_for = {};
   Hint<4, TaskId> parent_task = {};  ///< the task of `parent` that made this function call
+  Since<5, LineUse> line_use = {};   ///< requires `has_lines`
+  Hint<5, JobId> continues = {};     ///< the array of which this job repeats some tasks
   friend bool operator==(const JobDescription&, const JobDescription&) = default;
 };
 
@@ -163,6 +179,11 @@ inline bool is_spread(const JobDescription& job) {
 std::vector<ContentId> trees_of(const JobDescription& job);
 /// Of its first data set of that kind; "": it has none.
 ContentId tree_of(const JobDescription& job, DataSet::Kind kind);
+
+/// The jobs whose files the input needs. A job may appear more than once.
+std::vector<JobId> jobs_of(const JobInput& input);
+/// Makes the job wait for the end of those that its inputs need, unless it depends on them already.
+void depend_on_inputs(JobDescription& job);
 
 /// Of an array only these tasks, to be run again. They still see the whole array in
 /// SLURM_ARRAY_TASK_*: they may share work out by that. Code::not_found where it has none of them.

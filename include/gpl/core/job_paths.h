@@ -30,6 +30,10 @@ struct LevelledPath {
 LevelledPath split_level(std::string_view path);
 inline bool is_above(std::string_view path) { return split_level(path).level > 0; }
 
+inline bool is_at_or_below(std::string_view path, std::string_view root) {
+  return path.starts_with(root) && (path.size() == root.size() || path[root.size()] == '/');
+}
+
 std::string stored_path(std::size_t level, std::string_view rest);
 std::string stored_path(std::string_view path);
 std::string relative_path(std::string_view path);

@@ -31,6 +31,22 @@ struct TerminalSize {
   friend bool operator==(const TerminalSize&, const TerminalSize&) = default;
 };
 
+/// Files that lie beneath a JobInput: its job started with them, or continues the job that wrote
+/// them.
+struct InputLayer {
+  static constexpr std::size_t max_count = 200;  ///< of one input
+  JobId job;
+  std::string path;  ///< relative to that job's directory
+  std::string name;  ///< at or below JobInput::name
+  std::optional<TaskRange> tasks = {};
+  bool is_source = false;            ///< the job's submitted files, instead of its output files
+  bool shares_task_numbers = false;  ///< with the job of the input
+  /// Reruns of the job. If there are any, only the tasks that succeeded and are in none of them
+  /// count.
+  std::vector<JobId> redone_by = {};
+  friend bool operator==(const InputLayer&, const InputLayer&) = default;
+};
+
 /// An output file or directory of an earlier job (`--data JOB:PATH`). The worker fetches it from
 /// the peers that hold it, and stages it with the job's own files.
 struct JobInput {
@@ -40,6 +56,11 @@ struct JobInput {
   std::string path;                                    ///< relative to that job's directory
   std::string name;  ///< where it appears, relative to this job's directory
   Since<4, std::optional<TaskRange>> tasks = {};  ///< only the files of these tasks
+  /// The lowest first. Their jobs must be among JobDescription::after.
+  Since<5, std::vector<InputLayer>> layers = {};
+  Hint<5, std::vector<InputLayer>> omitted_layers = {};  ///< only compared, for a warning
+  Since<5, bool> is_whole = {};                          ///< JOB+:PATH
+  Since<5, bool> is_by_task = {};  ///< a task gets the files of the task with its number
   friend bool operator==(const JobInput&, const JobInput&) = default;
 };
 

@@ -47,10 +47,11 @@ using ContentId = std::string;
 /// Files that a person knows by a name, and that are worth having where a job runs.
 struct DataSet {
   enum class Kind : std::uint8_t {
-    folder = 0,     ///< the job's tree
-    data = 1,       ///< a part of that: --data
-    python = 2,     ///< JobPython
-    arguments = 3,  ///< of the calls of a function
+    folder = 0,      ///< the job's tree
+    data = 1,        ///< a part of that: --data
+    python = 2,      ///< JobPython
+    arguments = 3,   ///< of the calls of a function
+    task_files = 4,  ///< --each-file; a worker fetches only the files of its tasks
   };
   Kind kind = Kind::data;
   std::string name;  ///< its path where it came from
@@ -58,6 +59,9 @@ struct DataSet {
   std::uint64_t size_bytes = 0;  ///< of a folder: without the data in it
   friend bool operator==(const DataSet&, const DataSet&) = default;
 };
+template <>
+inline constexpr AddedEnumerator<DataSet::Kind> added<DataSet::Kind::task_files> = {
+    5, DataSet::Kind::data};
 inline constexpr std::size_t most_data_sets = 32;  ///< of a job, and of a peer's offer
 
 /// A machine, or one of its cards, on which the last attempts of a job have failed.

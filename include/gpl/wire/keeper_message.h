@@ -71,7 +71,11 @@ struct Staged {
   bool can_be_shared = false;  ///< with attempts that come later: they are few and small
   std::string lower =
       {};  ///< instead: a folder with them that is not to be written to, for an overlay
-  std::int32_t errno_value = 0;  ///< with `why_not`, as of FailedToStart
+  std::int32_t errno_value = 0;      ///< with `why_not`, as of FailedToStart
+  Hint<5, ContentId> tree = {};      ///< of the files; "": that of the launch spec
+  Hint<5, std::string> remark = {};  ///< for the attempt's standard error
+  /// The staged directory is an upper layer, with the differences between `lower` and `tree`.
+  Since<5, bool> has_upper = {};
   friend bool operator==(const Staged&, const Staged&) = default;
 };
 /// An attempt that has ended: what it made was taken out of `work`, and the rest is as it was.

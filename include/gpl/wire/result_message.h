@@ -24,8 +24,13 @@ struct AskResults {
   Hint<3, std::optional<TaskRange>> tasks = {};  ///< only the files of these tasks are wanted
   /// Between peers: respond at once with the files that have a manifest, and with checkpoints.
   Hint<3, bool> only_stored = {};
-  Since<4, bool> source = {};  ///< lists the submitted files instead, at once
+  Since<4, bool> source = {};       ///< lists the submitted files instead, at once
+  Hint<5, std::string> below = {};  ///< with `source`: only the files at or below this path
+  /// Also lists the versions that a resumed attempt has replaced, below `earlier_directory`.
+  Hint<5, bool> with_earlier = {};
 };
+inline constexpr std::string_view earlier_directory = "gpl-earlier";
+
 /// Reads part of a file that has no `ResultFile::stored`. Answered with FilePiece.
 struct FetchFile {
   JobId job;
@@ -112,6 +117,8 @@ struct ResultFile {
   Hint<4, bool> was_restarted = {};
   /// For clients: the `task_directory` of a grid's task. Requests still name the file by `path`.
   Hint<4, std::string> directory = {};
+  /// Between peers: this is no file, but a staged path that the attempt has deleted.
+  Since<5, bool> is_removed = {};
 
   /// Where a download puts the file, relative to its target.
   std::string local_path() const {

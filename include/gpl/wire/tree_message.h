@@ -18,6 +18,7 @@ namespace gpl::wire {
 /// Answered with ChunksMissing.
 struct AskChunks {
   std::vector<ContentId> chunks;
+  Hint<5, std::uint64_t> upload_bytes = {};  ///< refuses the request if these would not fit
 };
 /// Not answered: one that is refused (it is not what it says) ends the intake, and CommitTree is
 /// refused for its reason.
@@ -104,6 +105,7 @@ struct TreeKept {
 };
 struct ChunksMissing {
   std::vector<ContentId> chunks;
+  Hint<5, std::uint64_t> free_bytes = {};  ///< for uploads; only if no chunk was named
 };
 struct TreePiece {
   std::string data;

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "gpl/artifact/checkpoint_paths.h"
 #include "gpl/artifact/folder.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
@@ -62,7 +63,7 @@ SaveWatch::~SaveWatch() {
 }
 
 bool SaveWatch::is_relevant(const std::string& path) const {
-  return checkpoint_.covers(path) || checkpoint_.folder.starts_with(path + "/");
+  return artifact::covers(checkpoint_, path) || checkpoint_.folder.starts_with(path + "/");
 }
 
 void SaveWatch::watch_below(const std::string& path, bool is_new) {

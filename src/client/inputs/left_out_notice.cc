@@ -6,6 +6,7 @@
 #include <map>
 #include <set>
 
+#include "gpl/artifact/checkpoint_paths.h"
 #include "gpl/artifact/path_patterns.h"
 #include "gpl/client/project_layout.h"
 #include "gpl/client/project_notes.h"
@@ -78,7 +79,7 @@ void announce_left_out(const SubmissionRequest& request, const artifact::Selecti
     if (is_cache_or_environment(request.source, item) || data.contains(item.path) ||
         std::ranges::any_of(packages, is_inside) ||
         std::ranges::count(outputs.literal_paths(), relative_path(item.path)) > 0 ||
-        (job.checkpoint && job.checkpoint->covers(item.path)))
+        (job.checkpoint && artifact::covers(*job.checkpoint, item.path)))
       continue;
     items.push_back(&item);
     names.push_back(relative_path(item.path) + (item.is_folder ? "/" : "") +

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "gpl/artifact/checkpoint_paths.h"
 #include "gpl/client/fetch.h"
 #include "gpl/client/job_choice.h"
 #include "gpl/core/job_paths.h"
@@ -26,7 +27,7 @@ std::optional<JobDescription> describe_if_unsaved(Session& session, const wire::
     return std::nullopt;
   const Result<JobFiles> files = JobFiles::ask(session, {job.id, std::nullopt, false, true});
   const auto is_saved = [&](const artifact::Entry& file) {
-    return description->checkpoint->covers(stored_path(file.path));
+    return artifact::covers(*description->checkpoint, stored_path(file.path));
   };
   const auto is_unknown = [](const wire::MissingFiles& missing) {
     return missing.cause != wire::MissingFiles::Cause::interrupted;

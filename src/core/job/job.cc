@@ -175,4 +175,17 @@ ContentId tree_of(const JobDescription& job, DataSet::Kind kind) {
   return {};
 }
 
+std::vector<JobId> jobs_of(const JobInput& input) {
+  std::vector<JobId> jobs = {input.job};
+  for (const InputLayer& layer : *input.layers) jobs.push_back(layer.job);
+  return jobs;
+}
+
+void depend_on_inputs(JobDescription& job) {
+  for (const JobInput& input : *job.spec.inputs)
+    for (const JobId other : jobs_of(input))
+      if (std::ranges::count(job.after, other, &Dependency::job) == 0)
+        job.after.push_back({other, After::any});
+}
+
 }  // namespace gpl

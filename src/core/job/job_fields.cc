@@ -122,7 +122,9 @@ using DescriptionFields = FieldTable<
     Field<&JobDescription::parent, rerun>,
     Field<&JobDescription::gpu_idle_limit, rerun>,
     Field<&JobDescription::builds_for, history, rerun>,
-    Field<&JobDescription::parent_task, rerun>>;
+    Field<&JobDescription::parent_task, rerun>,
+    Field<&JobDescription::line_use, history, session, rerun>,
+    Field<&JobDescription::continues, rerun>>;
 // clang-format on
 
 static_assert(SpecFields::size == member_count<JobSpec>, "add a row for the new field");

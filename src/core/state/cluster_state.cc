@@ -607,6 +607,15 @@ const command::Checkpoint* JobRecord::checkpoint_of(TaskId task) const {
   return gang && task != TaskId{} ? checkpoint_of({}) : nullptr;
 }
 
+std::vector<ContentId> JobRecord::checkpoint_trees() const {
+  std::vector<ContentId> trees;
+  for (const command::Checkpoint& saved : checkpoints) {
+    trees.push_back(saved.tree);
+    if (*saved.older) trees.push_back((*saved.older)->tree);
+  }
+  return trees;
+}
+
 const command::Checkpoint* JobRecord::latest_save_of(TaskId task) const {
   for (const command::Checkpoint& each : checkpoints)
     if (each.attempt.task == task) return &each;

@@ -57,9 +57,7 @@ Result<client::SubmissionRequest> request_for_additions(JobRequest request,
     std::erase_if(spec.env, [](const EnvironmentVariable& each) {
       return each.name.starts_with("GPL_GIT_");
     });
-  for (const JobInput& input : *spec.inputs)
-    if (std::ranges::count(request.job.after, input.job, &Dependency::job) == 0)
-      request.job.after.push_back({input.job, After::any});
+  depend_on_inputs(request.job);
 
   Result<client::SubmissionRequest> made = submission_of(request, around.folders, around.here);
   if (!made.ok()) return made;

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "gpl/artifact/checkpoint_paths.h"
 #include "gpl/artifact/intake.h"
 #include "gpl/artifact/made_files.h"
 #include "gpl/artifact/path_patterns.h"
@@ -242,7 +243,7 @@ class CheckpointSnapshot {
   bool is_as_staged(const Result<artifact::Manifest>& staged) const {
     if (!staged.ok()) return !has_changed_directory();
     const auto directory_of = [&](EntriesByPath all) {
-      std::erase_if(all, [&](const auto& each) { return !wish_.covers(each.first); });
+      std::erase_if(all, [&](const auto& each) { return !artifact::covers(wish_, each.first); });
       return all;
     };
     return directory_of(saved_part_of(staged.value(), wish_)) == directory_of(saved_);
@@ -276,7 +277,7 @@ class CheckpointSnapshot {
     const artifact::PathPatterns declared(patterns);
     const artifact::UnnamedEnvironments environments(made.value().files, patterns);
     std::erase_if(made.value().files, [&](const artifact::Entry& file) {
-      return wish_.covers(file.path) || environments.contains(file.path) ||
+      return artifact::covers(wish_, file.path) || environments.contains(file.path) ||
              file.path.starts_with(attempt::AttemptFolder::interrupted_directory +
                                    std::string("/")) ||
              tree_path_of({order_.attempt, file.path}).size() > artifact::max_path_bytes;
@@ -331,7 +332,7 @@ class CheckpointSnapshot {
     for (const artifact::TreeEntry& entry : before.entries) {
       const auto current = saved_.find(entry.path);
       if (current == saved_.end()) {
-        if (was_cut_short && wish_.covers(entry.path) && has_parent(entry.path))
+        if (was_cut_short && artifact::covers(wish_, entry.path) && has_parent(entry.path))
           saved_[entry.path] = entry;
       } else if (logs_.contains(entry.path) && current->second.size_bytes < entry.size_bytes) {
         // A log does not shrink, so this is a slow save over the old file.

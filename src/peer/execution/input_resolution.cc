@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "gpl/artifact/checkpoint_paths.h"
 #include "gpl/artifact/chunk.h"
 #include "gpl/artifact/manifest.h"
 #include "gpl/core/copies.h"
@@ -57,7 +58,7 @@ bool has_nothing_to_resume(const JobDescription& job, const JobInput& input,
          producer.feature_level() >= decltype(its->is_given)::added_in && !*its->is_given &&
          std::ranges::all_of(*results.missing, is_harmless) &&
          std::ranges::none_of(results.files, [&](const wire::ResultFile& file) {
-           return !file.is_folder && its->covers(file.path);
+           return !file.is_folder && artifact::covers(*its, file.path);
          });
 }
 
@@ -105,7 +106,7 @@ void InputResolution::next_input() {
   const CheckpointWish* checkpoint = restored_checkpoint();
   const auto is_skipped = [&] {
     return is_value_input(job_->spec, input()) != (target_ == InputTarget::arguments) ||
-           (checkpoint != nullptr && checkpoint->covers(input().name));
+           (checkpoint != nullptr && artifact::covers(*checkpoint, input().name));
   };
   while (next_ < count && is_skipped()) ++next_;
   if (next_ == count) return store_tree();

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "gpl/artifact/checkpoint_paths.h"
 #include "gpl/artifact/chunk.h"
 #include "gpl/core/grid.h"
 #include "gpl/core/text.h"
@@ -21,10 +22,6 @@ namespace {
 using FilesByPath = std::map<std::string, const wire::ResultFile*>;
 
 constexpr int max_input_links = 8;
-
-bool is_at_or_below(std::string_view path, std::string_view root) {
-  return path.starts_with(root) && (path.size() == root.size() || path[root.size()] == '/');
-}
 
 /// The path that `path` leads to through links among the output files, or else `path` itself.
 std::string follow_links(const std::string& path, const std::vector<wire::ResultFile>& files) {
@@ -83,7 +80,7 @@ bool affects_input(const wire::MissingFiles& missing, const std::string& path,
     return has_task(missing.tasks, file->task);
   };
   // A checkpoint is a complete copy of its directory.
-  if (const auto& wish = producer.description->checkpoint; wish && wish->covers(path)) {
+  if (const auto& wish = producer.description->checkpoint; wish && artifact::covers(*wish, path)) {
     std::set<TaskId> restored;
     for (const wire::ResultFile* file : found)
       if (*file->stored && (*file->stored)->is_from_checkpoint) restored.insert(file->task);
@@ -257,7 +254,8 @@ artifact::Manifest compose_tree(const artifact::Manifest& base,
     entries.erase(input.name);
     erase_below(entries, input.name);
     for (const artifact::TreeEntry& entry : input.entries)
-      if (checkpoint == nullptr || !checkpoint->covers(entry.path)) place_entry(entries, entry);
+      if (checkpoint == nullptr || !artifact::covers(*checkpoint, entry.path))
+        place_entry(entries, entry);
   }
   for (const artifact::TreeEntry& entry : base.entries) place_entry(entries, entry);
   artifact::Manifest tree;

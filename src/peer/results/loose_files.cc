@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "gpl/artifact/checkpoint_paths.h"
 #include "gpl/artifact/file_hashes.h"
 #include "gpl/artifact/folder.h"
 #include "gpl/attempt/attachments.h"
@@ -122,7 +123,7 @@ void read_kept_file(const LooseFileSources& sources, const wire::FetchFile& aske
   const AttemptResults* kept = sources.results.newest_with(asked.job, asked.task, asked.path);
   ContentId tree;
   if (saved != nullptr && sources.trees.is_pinned(saved->tree) &&
-      job->description->checkpoint->covers(asked.path) &&
+      artifact::covers(*job->description->checkpoint, asked.path) &&
       (kept == nullptr || kept->attempt < saved->attempt))
     tree = saved->tree;
   if (job != nullptr &&

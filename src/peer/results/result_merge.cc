@@ -7,6 +7,7 @@
 #include <utility>
 #include <variant>
 
+#include "gpl/artifact/checkpoint_paths.h"
 #include "gpl/core/copies.h"
 #include "gpl/core/session_edits.h"
 #include "gpl/core/text.h"
@@ -135,21 +136,21 @@ class ResultMerger {
     const command::Checkpoint* saved =
         is_gang(*job.description) ? nullptr : job.checkpoint_of(file.task);
     return saved != nullptr && file.attempt < saved->attempt &&
-           job.description->checkpoint->covers(file.path);
+           artifact::covers(*job.description->checkpoint, file.path);
   }
 
   /// An attempt that resumes finds only the checkpoint directory, and so cannot append elsewhere.
   bool starts_again(const wire::ResultFile& later, const wire::ResultFile& earlier) const {
     const auto& checkpoint = query_.job.description->checkpoint;
     return later.attempt != earlier.attempt && earlier.size_bytes > 0 &&
-           (checkpoint ? !checkpoint->covers(later.path)
+           (checkpoint ? !artifact::covers(*checkpoint, later.path)
                        : query_.job.description->spec.batch->has_value());
   }
 
   bool is_saved_edit(const wire::ResultFile& file) const {
     const auto& directory = query_.job.description->checkpoint;
     return saves_edits(query_.job) && comes_from_checkpoint(file) &&
-           !(directory && directory->covers(file.path));
+           !(directory && artifact::covers(*directory, file.path));
   }
 
   /// A power cut can empty or revert a file of which a checkpoint has the content.

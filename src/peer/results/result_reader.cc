@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "gpl/artifact/checkpoint_paths.h"
 #include "gpl/artifact/file_hashes.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
@@ -63,7 +64,7 @@ wire::ResultFile omitted_file(const artifact::TreeEntry& link, const Fence& atte
 }
 
 bool is_in_checkpoint_directory(const JobDescription& job, const std::string& path) {
-  return job.checkpoint && job.checkpoint->covers(path);
+  return job.checkpoint && artifact::covers(*job.checkpoint, path);
 }
 
 /// Where one requested chunk may be. A checkpoint is tried if the collected file fails.

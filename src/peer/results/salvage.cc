@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "gpl/artifact/checkpoint_paths.h"
 #include "gpl/artifact/file_hashes.h"
 #include "gpl/attempt/attempt_folder.h"
 #include "gpl/attempt/lent_work.h"
@@ -208,7 +209,7 @@ Result<std::map<TaskId, FileVersions>> newest_versions(const JobHoldings& held,
     const std::string& path = version.file.entry.path;
     const auto saved = saved_by.find(version.made_by.task);
     const bool is_outdated = saved != saved_by.end() && version.made_by < saved->second &&
-                             description.checkpoint->covers(path);
+                             artifact::covers(*description.checkpoint, path);
     if (is_outdated || (is_attached_call(held.job) && is_value_path(path))) continue;
     FileVersions& files = tasks[version.made_by.task];
     if (!has_sounder_version(files, version)) place_version(files, path, version);

@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <vector>
 
+#include "gpl/artifact/checkpoint_paths.h"
 #include "gpl/attempt/attempt_folder.h"
 #include "gpl/attempt/saves.h"
 #include "gpl/core/job_paths.h"
@@ -55,7 +56,7 @@ Result<artifact::Manifest> with_checkpoint(const artifact::ChunkStore& store,
   if (!tree.ok()) return tree;
   std::vector<artifact::TreeEntry>& all = tree.value().entries;
   std::erase_if(all, [&](const auto& entry) {
-    return job.checkpoint->covers(entry.path) || saved.contains(entry.path);
+    return artifact::covers(*job.checkpoint, entry.path) || saved.contains(entry.path);
   });
   const auto own = std::ssize(all);
   for (const auto& [path, entry] : saved) all.push_back(entry);
@@ -75,8 +76,8 @@ EntriesByPath saved_part_of(const artifact::Manifest& checkpoint, const Checkpoi
   if (target.folder.ends_with('/')) target.folder.pop_back();
   EntriesByPath part;
   for (const artifact::TreeEntry& entry : checkpoint.entries)
-    if (wish.covers(entry.path) || target.covers(entry.path) || saved_output_at(entry.path) ||
-        entry.path == former_path_link)
+    if (artifact::covers(wish, entry.path) || artifact::covers(target, entry.path) ||
+        saved_output_at(entry.path) || entry.path == former_path_link)
       place_entry(part, entry);
   return part;
 }

@@ -56,9 +56,7 @@ class RerunAnswer : public AnsweringWith<RerunContext> {
       } else if (*rerun_.resumes) {
         return refuse(Error{Code::invalid, "the job has no --checkpoint. Omit --resume"});
       }
-      for (const JobInput& input : *job.spec.inputs)
-        if (std::ranges::count(job.after, input.job, &Dependency::job) == 0)
-          job.after.push_back({input.job, After::any});
+      depend_on_inputs(job);
       if (const Status some = rerun_.tasks.empty() ? success() : narrow_to(job, rerun_.tasks);
           !some.ok())
         return refuse(some.error());

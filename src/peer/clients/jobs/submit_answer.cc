@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "gpl/artifact/checkpoint_paths.h"
 #include "gpl/core/job_reach.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
@@ -129,7 +130,7 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
     if (!asked_.job.checkpoint) return true;
     CheckpointWish& wish = *asked_.job.checkpoint;
     wish.is_given = std::ranges::any_of(*asked_.job.spec.inputs, [&](const JobInput& input) {
-      return wish.covers(input.name) || wish.folder.starts_with(input.name + "/");
+      return artifact::covers(wish, input.name) || wish.folder.starts_with(input.name + "/");
     });
     if (!*wish.resumes && state.find_job(*wish.rerun_of) == nullptr) {
       wish.rerun_of = JobId{};
