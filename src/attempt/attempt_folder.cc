@@ -37,7 +37,7 @@ namespace {
 
 constexpr int folder_flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
 constexpr std::size_t max_order_bytes = wire::frame_limit_bytes + std::size_t{64} * 1024;
-constexpr std::size_t max_mark_bytes = std::size_t{64} * 1024;
+constexpr std::size_t max_mark_bytes = std::size_t{512} << 20U;
 constexpr std::string_view no_tree = "none";
 
 std::string encode_trace(const AttemptTrace& trace) {
@@ -209,11 +209,21 @@ std::uint64_t AttemptFolder::output_bytes(const std::string& name) const {
   return static_cast<std::uint64_t>(status.st_size);
 }
 
-Status AttemptFolder::write_staged(const ContentId& tree) const {
+Status AttemptFolder::write_staged(const ContentId& tree,
+                                   const std::vector<std::string>& upper) const {
   posix::Record record;
+  for (const std::string& path : upper) record.add("upper", path);
   const std::optional<artifact::Digest> id = artifact::Digest::from_bytes(tree);
   record.add("tree", id ? id->hex() : std::string(no_tree));
   return posix::replace_file_at(folder_.get(), "staged", record.encode());
+}
+
+Status AttemptFolder::drop_staged() const {
+  ::unlinkat(folder_.get(), "staged", 0);
+  if (Status gone = remove_work(); !gone.ok()) return gone;
+  return ::mkdirat(folder_.get(), "work", 0700) == 0
+             ? success()
+             : posix::io_error("cannot create directory " + work_path());
 }
 
 bool AttemptFolder::give_work(const AttemptFolder& to) const {
@@ -299,6 +309,7 @@ Result<std::optional<StagedMark>> AttemptFolder::staged() const {
     return posix::io_error("cannot stat " + path_ + "/staged");
   StagedMark mark;
   mark.changed_ns = posix::ctime_ns(status);
+  mark.upper = record.value()->all("upper");
   const std::string_view tree = record.value()->get("tree");
   if (tree == no_tree) {
     mark.tree = ContentId();
@@ -396,6 +407,14 @@ Result<bool> AttemptFolder::collect(const artifact::StartMark& mark,
                                             : ::rmdir(path.c_str()) == 0;
     });
   };
+  // A repeated collection would take the files that it has moved for removed ones.
+  if (!made.value().removed.empty() && ::faccessat(folder_.get(), "files", F_OK, 0) != 0) {
+    posix::Record record;
+    for (const std::string& path : made.value().removed) record.add("path", path);
+    if (Status written = posix::replace_file_at(folder_.get(), "removed", record.encode());
+        !written.ok())
+      return written.error();
+  }
   const std::vector<artifact::Entry>& too_long = made.value().too_long;
   if (made.value().files.empty() && too_long.empty()) return is_as_staged();
   if (::mkdirat(folder_.get(), "files", 0700) != 0 && errno != EEXIST)
@@ -415,6 +434,12 @@ Result<std::vector<std::string>> AttemptFolder::left_out() const {
   const Result<std::optional<posix::Record>> record = read_mark(folder_.get(), "left_out");
   if (!record.ok()) return record.error();
   return record.value() ? record.value()->all("message") : std::vector<std::string>();
+}
+
+Result<std::vector<std::string>> AttemptFolder::removed() const {
+  const Result<std::optional<posix::Record>> record = read_mark(folder_.get(), "removed");
+  if (!record.ok()) return record.error();
+  return record.value() ? record.value()->all("path") : std::vector<std::string>();
 }
 
 bool AttemptFolder::is_synced() const {

@@ -16,8 +16,11 @@ struct StartMark {
   /// What lay there by then, ordered by path: decides for files changed within the same tick. With
   /// none (its process died), those are as staged whose modification time is older than the mark.
   const std::vector<Entry>* staged = nullptr;
-  /// Asked of small files of that very tick which look as they did: whether the content is another.
+  /// Whether a file that looks as it did has other content. Asked only if its times leave a doubt.
   std::function<bool(const Entry& staged)> was_rewritten = {};
+  /// Set if the directory is an overlay's upper layer: the sorted paths that were staged in it.
+  const std::vector<std::string>* upper = nullptr;
+  bool finds_removed = false;  ///< requires `staged`
 };
 
 struct MadeFiles {
@@ -29,11 +32,14 @@ struct MadeFiles {
   /// New or changed files and directories whose paths exceed `max_path_bytes`, ordered by path.
   /// They are not in `files`, and such a directory was not searched.
   std::vector<Entry> too_long = {};
+  /// Staged paths that no longer exist, sorted. A directory stands for its contents.
+  std::vector<std::string> removed = {};
 };
 
 /// What a command made, told from what it was given: the files and links below `root` that are new
 /// or changed since `mark`. A change is seen by st_ctime, which nobody can set
-/// back: also one that keeps size and mtime. Sockets, FIFOs and Python's bytecode caches
+/// back: also one that keeps size and mtime. A path that was not staged is new at any age. Sockets,
+/// FIFOs and Python's bytecode caches
 /// (__pycache__) are no results, nor is the `.git` of a GitCopy. Folders that cannot be entered are
 /// opened up: the command's own rights are the caller's. `directory` is JobLayout::directory, and
 /// all paths are in the stored form.

@@ -28,8 +28,9 @@ struct AttemptTrace {
 
 /// That an attempt's `work` was whole: the file `staged`.
 struct StagedMark {
-  std::optional<ContentId> tree;  ///< nothing when a power loss has taken the file's content
-  std::int64_t changed_ns = 0;    ///< when it was, by the file system's clock (st_ctime)
+  std::optional<ContentId> tree;        ///< nothing when a power loss has taken the file's content
+  std::int64_t changed_ns = 0;          ///< when it was, by the file system's clock (st_ctime)
+  std::vector<std::string> upper = {};  ///< the stored paths in `work`, if that is an upper layer
 };
 
 /// That all that an attempt made lies in `files`: the file `collected`.
@@ -61,6 +62,7 @@ struct CollectedMark {
 ///   interrupted     a Record with one `path` for each file of a save that SIGKILL cut short
 ///   files/          what the command made
 ///   left_out        a Record with one `message` for each output that could not be collected
+///   removed         a Record with one `path` for each staged path that the command deleted
 ///   collected       written when all of it is there
 ///   synced          empty; the keeper has synced the directory's contents after the attempt ended
 ///
@@ -130,7 +132,9 @@ class AttemptFolder {
   std::uint64_t output_bytes(const std::string& name) const;
 
   /// `tree`: what `work` was made from; "": of nothing, or of files that are no tree.
-  Status write_staged(const ContentId& tree) const;
+  Status write_staged(const ContentId& tree, const std::vector<std::string>& upper = {}) const;
+  /// Empties `work` again.
+  Status drop_staged() const;
   /// Nothing while it is not written.
   Result<std::optional<StagedMark>> staged() const;
   Status write_collected(const CollectedMark& mark) const;
@@ -151,6 +155,8 @@ class AttemptFolder {
   /// Returns a complete message for each file or directory that `collect` could not save. There are
   /// at most ten; the last one counts any others.
   Result<std::vector<std::string>> left_out() const;
+  /// Returns what `collect` has recorded of MadeFiles::removed.
+  Result<std::vector<std::string>> removed() const;
   /// Returns true if the keeper synced the attempt's data after it ended. Files that were not yet
   /// collected are then intact after a power loss.
   bool is_synced() const;

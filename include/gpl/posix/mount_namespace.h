@@ -47,4 +47,9 @@ bool mount_overlay(const std::string& lower, const char* upper, const char* scra
 bool hide_device_nodes(const std::vector<std::string>& paths,
                        const std::vector<std::string>& dri_names);
 
+/// In an overlay's upper layer: whether the directory hides the lower one of its name.
+bool is_opaque_directory(int directory);
+/// Creates the node that hides a path of the lower layer.
+bool make_whiteout(const std::string& path);
+
 }  // namespace gpl::posix

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
+#include <set>
 #include <utility>
 
 #include "gpl/artifact/folder.h"
@@ -17,6 +18,7 @@
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/job_files.h"
+#include "gpl/posix/mount_namespace.h"
 #include "gpl/posix/random.h"
 
 namespace gpl::artifact {
@@ -36,7 +38,9 @@ Result<Folder> read_opening_up(int at, const std::string& name) {
 class Search {
  public:
   Search(const StartMark& mark, const std::string& directory)
-      : mark_(mark), directory_(directory) {}
+      : mark_(mark),
+        directory_(directory),
+        is_present_(mark.staged != nullptr ? mark.staged->size() : 0) {}
 
   Status search(const std::string& root) {
     const std::vector<std::string_view> names = split(directory_, '/');
@@ -75,6 +79,7 @@ class Search {
     while (searched.ok() && !deferred_.empty()) {
       const std::string path = std::move(deferred_.back());
       deferred_.pop_back();
+      parents_.have_changed = true;
       searched = look_into(top.fd.get(), path.substr(prefix.size()), path + "/", 1);
     }
     return searched;
@@ -84,10 +89,20 @@ class Search {
     const Result<Folder> folder = read_opening_up(at, name);
     // A command that still runs may remove what was just listed.
     if (!folder.ok()) return folder.error().code == Code::not_found ? success() : folder.error();
+    if (mark_.upper != nullptr && mark_.finds_removed &&
+        posix::is_opaque_directory(folder.value().fd.get()))
+      hidden_.insert(prefix.substr(0, prefix.size() - 1));
+    // A rename sets the ctime of the directory, but of nothing in it.
+    const std::int64_t changed_ns = posix::ctime_ns(folder.value().status);
+    const Parents outer = parents_;
+    if (changed_ns >= mark_.changed_ns) parents_.have_changed = true;
+    if (changed_ns > std::max(mark_.changed_ns, posix::mtime_ns(folder.value().status)))
+      parents_.may_have_moved = true;
     for (const posix::FolderName& child : folder.value().names) {
       if (Status looked = look_at(folder.value().fd.get(), child.name, prefix, depth); !looked.ok())
         return looked;
     }
+    parents_ = outer;
     return success();
   }
 
@@ -110,13 +125,50 @@ class Search {
     if (mark_.staged != nullptr && !directory_.empty())
       as_staged_ += static_cast<std::size_t>(
           std::ranges::count_if(*mark_.staged, is_scaffolding, &Entry::path));
-    const bool all_there = mark_.staged != nullptr && as_staged_ == mark_.staged->size();
+    const bool all_there =
+        mark_.staged != nullptr && mark_.upper == nullptr && as_staged_ == mark_.staged->size();
     std::sort(folders_.begin(), folders_.end());
     return {std::move(found_), std::move(folders_), all_there && !has_more_ && too_long_.empty(),
-            std::move(too_long_)};
+            std::move(too_long_), find_removed()};
   }
 
  private:
+  /// What happened since the mark to the directories above the current file.
+  struct Parents {
+    bool have_changed = false;
+    bool may_have_moved = false;
+  };
+
+  const Entry* note_present(const std::string& path) {
+    if (mark_.staged == nullptr) return nullptr;
+    const auto at = std::ranges::lower_bound(*mark_.staged, path, {}, &Entry::path);
+    if (at == mark_.staged->end() || at->path != path) return nullptr;
+    is_present_[static_cast<std::size_t>(at - mark_.staged->begin())] = true;
+    return &*at;
+  }
+
+  std::vector<std::string> find_removed() const {
+    if (!mark_.finds_removed || (mark_.upper != nullptr && mark_.upper->empty() && hidden_.empty()))
+      return {};
+    const auto is_within = [](const auto& roots, std::string_view path) {
+      while (!path.empty() && !roots.contains(path)) path = ancestor_of(path, 1);
+      return !path.empty();
+    };
+    std::set<std::string, std::less<>> removed;
+    for (std::size_t i = 0; i < is_present_.size(); ++i) {
+      const std::string& path = (*mark_.staged)[i].path;
+      if (is_present_[i] || is_scaffolding(path) || is_within(unsearched_, path) ||
+          is_within(removed, path))
+        continue;
+      if (mark_.upper == nullptr || is_within(hidden_, path) ||
+          std::ranges::binary_search(*mark_.upper, path))
+        removed.insert(path);
+    }
+    std::erase_if(removed,
+                  [](const std::string& path) { return ("/" + path).find("/.git/") != path.npos; });
+    return {removed.begin(), removed.end()};
+  }
+
   Status look_at(int folder, const std::string& name, const std::string& prefix, int depth) {
     const std::string path = prefix + name;
     struct stat status;
@@ -127,8 +179,12 @@ class Search {
         return posix::io_error("cannot stat output file " + path);
       }
     }
+    const bool is_whiteout = mark_.upper != nullptr && S_ISCHR(status.st_mode);
+    if (is_whiteout) hidden_.insert(path);
+    const Entry* staged = is_whiteout ? nullptr : note_present(path);
     if (S_ISDIR(status.st_mode)) {
       if (name == "__pycache__") {
+        unsearched_.insert(path);
         folders_.push_back(path);
         return success();
       }
@@ -143,14 +199,20 @@ class Search {
       return success();
     }
     const bool is_result = S_ISREG(status.st_mode) || S_ISLNK(status.st_mode);
-    if (!is_result) has_more_ = true;
-    if (is_result && posix::ctime_ns(status) < mark_.changed_ns) ++as_staged_;
-    if (!is_result || posix::ctime_ns(status) < mark_.changed_ns) return success();
+    if (!is_result) {
+      has_more_ = true;
+      return success();
+    }
+    const std::int64_t changed_ns = posix::ctime_ns(status);
+    if (changed_ns < mark_.changed_ns && (mark_.staged == nullptr || !parents_.have_changed)) {
+      ++as_staged_;
+      return success();
+    }
     Entry entry = entry_of(path, status);
     if (entry.type == EntryType::symlink) {
       entry.link_target = read_link(folder, name.c_str()).value_or("");
     }
-    if (posix::ctime_ns(status) == mark_.changed_ns && is_as_staged(entry)) {
+    if (is_as_staged(entry, staged, changed_ns)) {
       ++as_staged_;
       return success();
     }
@@ -184,23 +246,33 @@ class Search {
     if (below == all.end() || !below->path.starts_with(path + "/")) folders_.push_back(path);
   }
 
-  bool is_as_staged(const Entry& entry) const {
+  bool is_as_staged(const Entry& entry, const Entry* staged, std::int64_t changed_ns) const {
+    const bool is_newer = changed_ns > mark_.changed_ns;
+    // An upper layer also has what was only opened for writing, such as a database that was read.
+    if (is_newer &&
+        (mark_.upper == nullptr || !mark_.was_rewritten || entry.type != EntryType::file))
+      return false;
     // A copy has its source's time of change, and what the command wrote has that of the tick.
     if (mark_.staged == nullptr) return entry.mtime_ns < mark_.changed_ns;
-    const auto at = std::lower_bound(
-        mark_.staged->begin(), mark_.staged->end(), entry.path,
-        [](const Entry& staged, const std::string& path) { return staged.path < path; });
-    if (at == mark_.staged->end() || at->path != entry.path || at->type != entry.type) return false;
-    if (entry.type == EntryType::symlink) return at->link_target == entry.link_target;
-    if (at->size_bytes != entry.size_bytes || at->mtime_ns != entry.mtime_ns ||
-        at->mode != entry.mode)
-      return false;
-    return !mark_.was_rewritten || entry.size_bytes > most_compared_bytes ||
-           !mark_.was_rewritten(*at);
+    if (staged == nullptr || staged->type != entry.type) return false;
+    if (entry.type == EntryType::symlink) return staged->link_target == entry.link_target;
+    if (staged->size_bytes != entry.size_bytes) return false;
+    const bool looks_same = staged->mtime_ns == entry.mtime_ns && staged->mode == entry.mode;
+    // The file system may have rounded the time or changed the mode.
+    if (changed_ns < mark_.changed_ns)
+      return (looks_same && !parents_.may_have_moved) ||
+             (mark_.was_rewritten ? !mark_.was_rewritten(*staged) : looks_same);
+    return looks_same &&
+           (!mark_.was_rewritten || (!is_newer && entry.size_bytes > most_compared_bytes) ||
+            !mark_.was_rewritten(*staged));
   }
 
   const StartMark& mark_;
   const std::string& directory_;
+  std::vector<bool> is_present_;               ///< for each staged entry
+  std::set<std::string, std::less<>> hidden_;  ///< whiteouts and opaque directories
+  std::set<std::string, std::less<>> unsearched_;
+  Parents parents_;
   std::vector<Entry> found_;
   std::vector<Entry> too_long_;
   std::vector<std::string> folders_;

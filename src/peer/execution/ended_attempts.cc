@@ -240,7 +240,9 @@ void EndedAttempts::seal(ManifestRequest request, bool needs_manifest) {
     const auto folder = attempt::AttemptFolder::open(
         attempt::AttemptFolder::path_of(deps_.local.attempts_folder(), fence));
     const auto left_out = folder.ok() ? folder.value().left_out() : folder.error();
-    if (!left_out.ok() || left_out.value().empty()) return finish(fence, success());
+    if (!left_out.ok() ||
+        (left_out.value().empty() && folder.value().removed().value_or({}).empty()))
+      return finish(fence, success());
   }
   deps_.results.seal(std::move(request),
                      ticket_.guard([this, fence](const Status& sealed) { finish(fence, sealed); }));

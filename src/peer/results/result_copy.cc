@@ -95,6 +95,10 @@ std::map<Fence, AttemptResults> ResultCopy::group_by_attempt(const wire::Results
   for (wire::ResultFile& file : std::exchange(listed_, {})) {
     wire::StoredFile& stored = file.stored->value();
     AttemptResults& copy = by_attempt[file.attempt];
+    if (*file.is_removed) {
+      copy.removed.push_back(std::move(file.path));
+      continue;
+    }
     const AttemptResults* old = deps_.results.find(job_, file.attempt);
     copy.has_all_files = kind_ == Kind::all || (old != nullptr && old->has_all_files);
     const bool is_kept = has_already(file);

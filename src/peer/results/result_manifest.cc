@@ -53,6 +53,15 @@ std::optional<std::size_t> AttemptResults::find(const std::string& path) const {
   return static_cast<std::size_t>(at - files.begin());
 }
 
+void AttemptResults::list_removed(std::vector<wire::ResultFile>& listing) const {
+  for (const std::string& path : removed) {
+    wire::ResultFile& file = listing.emplace_back(wire::ResultFile{attempt.task, path});
+    file.attempt = attempt;
+    file.stored->emplace();
+    file.is_removed = true;
+  }
+}
+
 wire::FileUse AttemptResults::use_of(std::size_t file) const {
   const std::optional<wire::StoredFile>& stored = *files[file].stored;
   return stored ? stored->use : wire::FileUse::none;
@@ -87,8 +96,9 @@ Status write_manifest(const std::string& directory, const AttemptResults& result
   std::string body;
   append_big_endian(body, static_cast<std::uint32_t>(record.size()));
   body += record;
-  body += wire::encode(
-      wire::PeerMessage{0, wire::Results{results.files, results.kept_until, "", results.problems}});
+  wire::Results listing{results.files, results.kept_until, "", results.problems};
+  results.list_removed(listing.files);
+  body += wire::encode(wire::PeerMessage{0, std::move(listing)});
   std::string bytes;
   append_big_endian(bytes, artifact::quick_sum(body));
   bytes += body;
@@ -132,6 +142,8 @@ Result<AttemptResults> read_manifest(const std::string& directory, const Fence& 
                          true,
                          !subject.value().get("adopted").empty(),
                          !subject.value().get("all").empty()};
+  for (; !results.files.empty() && *results.files.back().is_removed; results.files.pop_back())
+    results.removed.push_back(results.files.back().path);
   for (const wire::ResultFile& file : results.files)
     results.presence.push_back(results.is_copy() && !results.has_all_files &&
                                        !file.stored->value().is_declared
@@ -208,7 +220,10 @@ Result<AttemptResults> create_manifest(const std::string& directory, const Manif
         {{{task, task}}, Cause::left_out, std::move(message), request.attempt});
   if (!request.doubt.empty())
     results.problems.push_back({{{task, task}}, Cause::unverified, request.doubt, request.attempt});
-  if (results.files.empty() && results.problems.empty()) return results;
+  Result<std::vector<std::string>> removed = folder.value().removed();
+  if (!removed.ok()) return removed.error();
+  results.removed = std::move(removed).value();
+  if (results.is_empty()) return results;
   if (Status written = write_manifest(directory, results); !written.ok())
     return std::move(written).error();
   results.has_manifest = true;

@@ -38,8 +38,13 @@ struct AttemptResults {
   std::vector<wire::MissingFiles> problems;
   Instant kept_until;  ///< shown to users; expiry does not depend on dates
   bool has_manifest = false;
-  bool is_adopted = false;     ///< originals that an ephemeral worker handed over
-  bool has_all_files = false;  ///< a copy that includes the undeclared files
+  bool is_adopted = false;                ///< originals that an ephemeral worker handed over
+  bool has_all_files = false;             ///< a copy that includes the undeclared files
+  std::vector<std::string> removed = {};  ///< staged paths that the attempt deleted
+
+  bool is_empty() const { return files.empty() && problems.empty() && removed.empty(); }
+  /// Appends one ResultFile::is_removed for each of `removed`.
+  void list_removed(std::vector<wire::ResultFile>& listing) const;
 
   bool is_copy() const { return worker != PeerId{}; }
   /// Whether the attempt ran on another peer.

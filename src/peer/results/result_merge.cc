@@ -117,6 +117,10 @@ class ResultMerger {
   void add(PeerId peer, const wire::Results& listing) {
     for (const wire::ResultFile& file : listing.files) {
       if (!is_wanted(file.task)) continue;
+      if (*file.is_removed) {
+        add_removal(file);
+        continue;
+      }
       if (comes_from_checkpoint(file)) listed_checkpoints_.insert(file.task);
       if (discarded_attempts_.contains(file.attempt) && !comes_from_checkpoint(file)) continue;
       const std::optional<wire::StoredFile>& stored = *file.stored;
@@ -128,6 +132,15 @@ class ResultMerger {
     std::optional<Instant>& until = merged_.results.kept_until;
     if (listing.kept_until)
       until = std::min(until.value_or(*listing.kept_until), *listing.kept_until);
+  }
+
+  void add_removal(const wire::ResultFile& file) {
+    listed_attempts_.insert(file.attempt);
+    const auto& checkpoint = query_.job.description->checkpoint;
+    if (!unverified_attempts_.contains(file.attempt) &&
+        (!was_redone(query_, file.attempt) ||
+         (checkpoint && artifact::covers(*checkpoint, file.path))))
+      merged_.removed.emplace(file.task, file.path);
   }
 
   /// A checkpoint has all that its directory held, so older files in there were deleted since.

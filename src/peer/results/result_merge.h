@@ -44,6 +44,8 @@ struct MergedResults {
   wire::Results results;
   /// The peer that listed each file, for wire::FetchFile. Absent if the file is unavailable.
   std::vector<std::optional<PeerId>> listed_by;
+  /// The staged paths that tasks have deleted, and that were not staged for them again.
+  std::set<std::pair<TaskId, std::string>> removed = {};
 };
 
 MergedResults merge_results(const ResultQuery& query, const ResultListings& listings);

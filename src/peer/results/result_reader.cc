@@ -210,6 +210,7 @@ void ResultReader::list(JobId id, std::optional<TaskRange> tasks, const Ticket& 
                      (state != nullptr && state->find_peer(results->worker) == nullptr)))
         stored->unavailable = absence_reason(results->presence[i], deps_.local.identity.name);
     }
+    results->list_removed(listing.files);
     std::ranges::copy(results->problems, std::back_inserter(*listing.missing));
     listing.kept_until =
         std::min(listing.kept_until.value_or(results->kept_until), results->kept_until);

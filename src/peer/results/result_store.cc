@@ -59,7 +59,7 @@ Status mark_evicted_files(const std::string& directory, const AttemptResults& co
 /// The manifest goes first, so that a crash leaves no manifest of deleted files.
 Status remove_attempt_results(const std::string& directory) {
   Status status = success();
-  for (const char* name : {"/manifest", "/marks", "/left_out", "/files"})
+  for (const char* name : {"/manifest", "/marks", "/left_out", "/removed", "/files"})
     if (Status removed = posix::remove_tree_at(AT_FDCWD, directory + name); !removed.ok())
       status = std::move(removed);
   return status;
@@ -177,7 +177,7 @@ void ResultStore::seal_copies(std::shared_ptr<const std::vector<AttemptResults>>
 }
 
 void ResultStore::add(AttemptResults results) {
-  if (results.files.empty() && results.problems.empty()) return;
+  if (results.is_empty()) return;
   const std::pair key(results.attempt.task, results.attempt);
   jobs_[results.job].insert_or_assign(key, std::move(results));
 }

@@ -59,7 +59,7 @@ struct MetricsBatch {
     std::map<std::tuple<Fence, bool, bool>, int> counts;
     std::map<TaskId, wire::ResultFile> newest;
     for (wire::ResultFile& file : std::exchange(listing.files, {})) {
-      const bool matches = !file.is_folder && pattern.matches(file.path);
+      const bool matches = !file.is_folder && !*file.is_removed && pattern.matches(file.path);
       if (!request.tasks.contains(file.task) ||
           ++counts[{file.attempt, is_checkpoint_file(file), matches}] > (matches ? 2 : 1))
         continue;

@@ -24,6 +24,7 @@
 #include "gpl/posix/file.h"
 #include "gpl/posix/file_system.h"
 #include "gpl/posix/job_files.h"
+#include "peer/storage/staged_files.h"
 #include "peer/storage/tree_listings.h"
 
 namespace gpl::peer {
@@ -140,35 +141,6 @@ Result<Staging::Files> stage(const artifact::ChunkStore& store, artifact::Unpack
   return Staging::Files{is_small, "", unpacks};
 }
 
-bool has_content(const std::string& path, const artifact::TreeEntry& entry) {
-  const posix::Fd file =
-      posix::open_job_path(AT_FDCWD, path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-  return std::all_of(entry.chunks.begin(), entry.chunks.end(), [&](const artifact::Digest& id) {
-    return artifact::digest_of(
-               posix::read_bytes(file.get(), artifact::chunk_size_bytes).value_or("")) == id;
-  });
-}
-
-/// An upper layer also has what was only opened for writing, such as a database that was read. What
-/// cannot be told stays, as a result.
-void drop_unchanged(const AttemptFolder& attempt, const TreeListing* tree,
-                    const std::string& directory) {
-  if (::faccessat(attempt.descriptor(), AttemptFolder::overlay_name, F_OK, 0) != 0) return;
-  const Result<artifact::MadeFiles> upper =
-      artifact::made_files(attempt.work_path(), {}, directory);
-  if (!upper.ok()) return;
-  for (const artifact::Entry& file : upper.value().files) {
-    const artifact::TreeEntry* was = find_entry(tree, file.path);
-    const auto facts = [](const auto& entry) {
-      return std::tie(entry.type, entry.mode, entry.size_bytes, entry.mtime_ns);
-    };
-    const std::string path =
-        attempt.work_path() + "/" + placed_path(directory, file.path).value_or("");
-    if (was != nullptr && facts(*was) == facts(file) && has_content(path, *was))
-      posix::unlink_job_path(AT_FDCWD, path);
-  }
-}
-
 /// Sets `copy` to the tree's ID and JobLayout::directory if another attempt can use the copy now.
 Result<std::vector<wire::ResultFile>> gather(TreeListings& listings, const Subject& subject,
                                              StagingMode mode, bool without_tree, ContentId& copy) {
@@ -185,20 +157,14 @@ Result<std::vector<wire::ResultFile>> gather(TreeListings& listings, const Subje
     if (!mark.value() && without_tree) mark = std::optional(attempt::StagedMark{ContentId(), 0});
     // Without it the command had not begun, and has made nothing.
     if (mark.value()) {
-      const auto tree = listing_of(listings, mark.value()->tree);
       // The cluster may no longer know the job.
       const JobLayout layout =
           subject.layout.directory.empty() && without_tree ? attempt.read_layout() : subject.layout;
       const std::string& directory = layout.directory;
-      drop_unchanged(attempt, tree.get(), directory);
-      const artifact::StartMark start{
-          mark.value()->changed_ns, tree ? &tree->entries : nullptr,
-          [&](const artifact::Entry& file) {
-            return !has_content(
-                attempt.work_path() + "/" + placed_path(directory, file.path).value_or(""),
-                *tree->manifest.find(file.path));
-          }};
-      const Result<bool> is_as_staged = attempt.collect(start, layout);
+      const StagedFiles staged(listings, attempt, *mark.value(), directory);
+      const TreeListing* tree = staged.tree();
+      const Result<bool> is_as_staged =
+          attempt.collect(staged.start_mark(attempt.work_path()), layout);
       if (!is_as_staged.ok()) return is_as_staged.error();
       if (is_as_staged.value() && tree && tree->can_be_shared && !mark.value()->tree->empty())
         copy = *mark.value()->tree + directory;
@@ -231,12 +197,13 @@ Result<std::vector<wire::ResultFile>> made_so_far(const artifact::ChunkStore& st
   const Result<AttemptFolder> folder = AttemptFolder::open(path);
   const auto mark = folder.ok() ? folder.value().staged() : folder.error();
   if (!mark.ok()) return mark.error();
-  const attempt::StagedMark began = mark.value().value_or(attempt::StagedMark());
   TreeListings listings(store);
-  auto tree = listing_of(listings, began.tree);
-  if (!tree) tree = std::make_shared<TreeListing>();
+  const StagedFiles staged(listings, folder.value(), mark.value().value_or(attempt::StagedMark()),
+                           layout.directory);
   const auto made = attempt::read_work(path, [&](const std::string& work) {
-    return artifact::made_files(work, {began.changed_ns, &tree->entries}, layout.directory);
+    artifact::StartMark start = staged.start_mark(work);
+    start.was_rewritten = nullptr;  // a listing is polled, and must not read large files
+    return artifact::made_files(work, start, layout.directory);
   });
   if (!made.ok()) return made.error();
   std::vector<wire::ResultFile> files;

@@ -114,4 +114,13 @@ bool hide_device_nodes(const std::vector<std::string>& paths,
   return std::ranges::all_of(paths, deny_access) && (dri_names.empty() || omit_from_dri(dri_names));
 }
 
+bool is_opaque_directory(int directory) {
+  char value = 0;
+  return (::fgetxattr(directory, "user.overlay.opaque", &value, 1) == 1 ||
+          ::fgetxattr(directory, "trusted.overlay.opaque", &value, 1) == 1) &&
+         value == 'y';
+}
+
+bool make_whiteout(const std::string& path) { return ::mknod(path.c_str(), S_IFCHR, 0) == 0; }
+
 }  // namespace gpl::posix

@@ -26,6 +26,8 @@ bool keeps_root_on_entry() { return false; }
 bool bind_mount(const std::string&, const std::string&) { return false; }
 void mount_read_only(const std::string&) {}
 bool mount_overlay(const std::string&, const char*, const char*) { return false; }
+bool is_opaque_directory(int) { return false; }
+bool make_whiteout(const std::string&) { return false; }
 bool hide_device_nodes(const std::vector<std::string>&, const std::vector<std::string>&) {
   return false;
 }

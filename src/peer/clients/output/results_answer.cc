@@ -150,7 +150,7 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
     if (!merged.ok() && merged.error().code == Code::busy)
       return answer(wire::Again{merged.error().message});
     if (!merged.ok()) return refuse(merged.error());
-    auto& [results, listed_by] = merged.value();
+    auto& [results, listed_by, removed] = merged.value();
     const JobRecord* job = context().replicated.known_job(request_.job);
     // An older client would drop the files of all nodes but the first.
     if (job != nullptr && is_gang_array(*job->description) &&
