@@ -56,6 +56,17 @@ class UnpackedTrees {
                              const std::optional<Usage>& usage,
                              const std::function<bool()>& interrupted,
                              const std::string& directory = {});
+  /// An unpacked tree that differs little from another one.
+  struct Similar {
+    Digest tree;
+    std::string path;
+    std::shared_ptr<const Manifest> manifest;  ///< with placed paths
+  };
+  /// Returns nothing if there is none, or if `unpack` could update one.
+  std::optional<Similar> find_similar(const Manifest& manifest, const std::optional<Usage>& usage);
+  /// Keeps the tree for a few seconds, in which the caller declares its use. False if it is gone.
+  bool reserve(const std::string& path);
+
   /// Behind the path of one: a folder that may be written to, and goes with it.
   static constexpr const char* beside = ".cache";
 

@@ -21,7 +21,7 @@ namespace gpl::artifact {
 namespace {
 
 constexpr const char* unfinished = ".part";
-constexpr std::size_t max_recent_trees = 3;
+constexpr std::size_t max_recent_trees = 8;
 
 /// The link `beside` such a tree has the directory itself.
 std::string plain_form_for(const std::string& directory) {
@@ -107,8 +107,30 @@ std::string UnpackedTrees::path_of(const Digest& tree, const std::string& form) 
 
 bool UnpackedTrees::use(const std::string& path) {
   if (busy_.contains(path) || ::utimensat(AT_FDCWD, path.c_str(), nullptr, 0) != 0) return false;
-  given_out_[path] = posix::awake_clock();
+  given_out_[path] = std::max(given_out_[path], posix::awake_clock());
   return true;
+}
+
+bool UnpackedTrees::reserve(const std::string& path) {
+  const std::lock_guard lock(mutex_);
+  if (!use(path)) return false;
+  given_out_[path] = posix::awake_clock() + seconds(30);
+  return true;
+}
+
+std::optional<UnpackedTrees::Similar> UnpackedTrees::find_similar(
+    const Manifest& manifest, const std::optional<Usage>& usage) {
+  for (const Found& other : recent("")) {
+    const std::shared_ptr<const Manifest> old = manifest_of(other);
+    const std::string path = path_of(other.tree, other.form);
+    if (!old || !is_worth_updating(diff_trees(*old, manifest), manifest) ||
+        !has_intact_large_files(path, *old))
+      continue;
+    const std::lock_guard lock(mutex_);
+    if (usage && !usage->trees.contains(other.tree) && given_out_[path] < usage->since) break;
+    return Similar{other.tree, path, old};
+  }
+  return std::nullopt;
 }
 
 std::optional<std::string> UnpackedTrees::find(const Digest& tree, const std::string& directory) {

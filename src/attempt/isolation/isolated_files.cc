@@ -47,7 +47,9 @@ Status claim_work(AttemptFolder& folder, const JobAccount& account, bool has_no_
   const auto last = last_accounts.find(inode());
   const bool is_own =
       last != last_accounts.end() && last->first != 0 && last->second == account.uid;
-  if ((is_overlay || (has_no_files && !is_own)) &&
+  // An upper layer that the peer has filled is a new directory.
+  if (((is_overlay && !posix::exists_at(folder.descriptor(), "staged").value_or(false)) ||
+       (has_no_files && !is_own)) &&
       (!folder.make_directory("").ok() || !folder.remove_work().ok() ||
        ::mkdirat(folder.descriptor(), "work", 0700) != 0))
     return posix::io_error("cannot create directory " + folder.work_path());

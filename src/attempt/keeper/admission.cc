@@ -202,22 +202,26 @@ void Admission::take_staged(const wire::to_keeper::Staged& staged) {
   const std::string from =
       AttemptFolder::staged_path_of(deps_.site.options.state_folder + "/attempts", staged.attempt);
   KeptAttempt* run = find(staged.attempt);
+  const bool has_files = staged.lower.empty() || *staged.has_upper;
   if (run == nullptr || !run->preparing() || !deps_.copies.awaits(staged.attempt)) {
     // It was ended meanwhile.
-    if (staged.why_not.empty() && staged.lower.empty())
+    if (staged.why_not.empty() && has_files)
       deps_.site.removal.remove_tree(deps_.beginning.folders.descriptor(), from);
     return;
   }
   const auto fail = [&](FailedToStart failed) { run->end_as(std::move(failed), {}); };
   if (!staged.why_not.empty()) return fail({staged.errno_value, 125, staged.why_not});
-  if (!staged.lower.empty() && !run->mount(staged.lower)) {
+  Status taken = has_files ? run->folder().take_staged(from) : success();
+  if (taken.ok() && !staged.lower.empty() && !run->mount(staged.lower)) {
     overlays_from_ = deps_.site.loop.now() + overlays_again_after;
-    return ask_for_files(*run);
+    if (has_files) taken = run->folder().drop_staged();
+    if (taken.ok()) return ask_for_files(*run);
   }
-  const Status taken = staged.lower.empty()
-                           ? run->folder().take_staged(from)
-                           : run->folder().write_staged(run->order().description.tree);
+  if (!has_files)
+    taken = run->folder().write_staged(staged.tree->empty() ? run->order().description.tree
+                                                            : *staged.tree);
   if (!taken.ok()) return fail(failure_of(taken.error()));
+  run->output().put(wire::OutputStream::err, *staged.remark, deps_.site.loop.now());
   deps_.copies.staged(*run, staged.can_be_shared);
 }
 

@@ -24,6 +24,7 @@
 #include "gpl/posix/file.h"
 #include "gpl/posix/file_system.h"
 #include "gpl/posix/job_files.h"
+#include "peer/storage/layered_trees.h"
 #include "peer/storage/staged_files.h"
 #include "peer/storage/tree_listings.h"
 
@@ -87,59 +88,112 @@ Staging::Overlay choose_overlay(TreeListings& listings, const ContentId& tree,
 /// What cannot be made whole is removed. It may be whole already: the word of it was lost with the
 /// keeper.
 Status stage_copy(const std::string& path, const ContentId& tree,
-                  const std::function<Status(const std::string& work)>& fill) {
+                  const std::function<Status(const std::string& work)>& fill,
+                  const std::vector<std::string>& upper = {}) {
   if (const Result<AttemptFolder> there = AttemptFolder::open(path); there.ok()) {
     const Result<std::optional<attempt::StagedMark>> mark = there.value().staged();
-    if (mark.ok() && mark.value() && mark.value()->tree == tree) return success();
+    if (mark.ok() && mark.value() && mark.value()->tree == tree && mark.value()->upper.empty() &&
+        upper.empty())
+      return success();
     if (Status removed = posix::remove_tree_at(AT_FDCWD, path); !removed.ok())
       return removed.error();
   }
   const Result<AttemptFolder> made = AttemptFolder::make(path);
   if (!made.ok()) return made.error();
   Status staged = fill(made.value().work_path());
-  if (staged.ok()) staged = made.value().write_staged(tree);
+  if (staged.ok()) staged = made.value().write_staged(tree, upper);
   if (staged.ok()) return success();
   (void)posix::remove_tree_at(AT_FDCWD, path);
   return staged.error();
 }
 
-Result<Staging::Files> stage(const artifact::ChunkStore& store, artifact::UnpackedTrees& unpacked,
-                             const std::string& path, const ContentId& tree,
-                             Staging::Overlay overlay, const Staging::Usage& usage,
-                             const std::string& directory,
-                             const std::function<bool()>& interrupted) {
-  const Result<artifact::Digest> id = digest_of_tree(tree);
-  if (!id.ok()) return id.error();
-  if (overlay == Staging::Overlay::gladly && !store.has_missed_content())
-    if (auto lower = unpacked.find(id.value(), directory))
-      return Staging::Files{false, std::move(*lower)};
-  Result<artifact::Manifest> loaded = store.tree(id.value());
-  if (!loaded.ok()) return loaded.error();
-  const bool is_small = can_be_shared(loaded.value());
-  const bool is_large = is_worth_unpacking(loaded.value());
-  artifact::place_entries(loaded.value().entries, directory);
-  const auto manifest = std::make_shared<const artifact::Manifest>(std::move(loaded).value());
-  const bool overlays = overlay == Staging::Overlay::gladly;
-  const bool is_damaged =
-      store.has_missed_content() && unpacked.is_damaged(id.value(), *manifest, directory);
-  const bool unpacks = !is_damaged && is_large &&
-                       (overlays || posix::can_clone_ranges(path.substr(0, path.rfind('/'))));
-  const Result<std::string> lower =
-      unpacks ? unpacked.unpack(id.value(), manifest, usage, interrupted, directory)
-              : std::string();
-  if (!lower.ok()) return lower.error();
-  if (unpacks && overlays) return Staging::Files{false, lower.value(), true};
-  const Status staged = stage_copy(path, tree, [&](const std::string& work) -> Status {
-    if (!unpacks) return artifact::materialise_tree(*manifest, store, work, interrupted);
-    const auto made =
-        artifact::materialise(lower.value(), entries_of(*manifest), work, interrupted);
-    if (!made.ok()) return made.error();
-    if (made.value().entries.size() == manifest->entries.size()) return success();
-    return Error{Code::io, "cannot read some files in " + lower.value()};
-  });
-  if (!staged.ok()) return staged.error();
-  return Staging::Files{is_small, "", unpacks};
-}
+/// One call of Staging::prepare, on the pool.
+struct StageWork {
+  const artifact::ChunkStore& store;
+  artifact::UnpackedTrees& unpacked;
+  LayeredTrees& layered;
+  TreeListings& listings;
+  const std::string& path;
+  const ContentId& tree;
+  const Staging::Usage& usage;
+  const std::string& directory;
+  std::function<bool()> interrupted;
+
+  Result<Staging::Files> run(bool overlays, const std::optional<ContentId>& base) const {
+    const Result<artifact::Digest> id = digest_of_tree(tree);
+    if (!id.ok()) return id.error();
+    const bool trusts_unpacked = overlays && !store.has_missed_content();
+    if (trusts_unpacked) {
+      if (auto lower = unpacked.find(id.value(), directory))
+        return Staging::Files{false, std::move(*lower)};
+      if (auto files = write_upper(base ? layered.find({id.value(), directory}) : nullptr))
+        return *files;
+    }
+    Result<artifact::Manifest> loaded = store.tree(id.value());
+    if (!loaded.ok()) return loaded.error();
+    const bool is_small = can_be_shared(loaded.value());
+    const bool is_large = is_worth_unpacking(loaded.value());
+    artifact::place_entries(loaded.value().entries, directory);
+    const auto manifest = std::make_shared<const artifact::Manifest>(std::move(loaded).value());
+    if (base && !base->empty()) return on_base(*manifest, trusts_unpacked ? *base : "");
+    if (trusts_unpacked && is_large && base)
+      if (auto files = write_upper(layered.on_similar({id.value(), directory}, *manifest, usage)))
+        return *files;
+    const bool is_damaged =
+        store.has_missed_content() && unpacked.is_damaged(id.value(), *manifest, directory);
+    const bool unpacks = !is_damaged && is_large &&
+                         (overlays || posix::can_clone_ranges(path.substr(0, path.rfind('/'))));
+    const Result<std::string> lower =
+        unpacks ? unpacked.unpack(id.value(), manifest, usage, interrupted, directory)
+                : std::string();
+    if (!lower.ok()) return lower.error();
+    if (unpacks && overlays) return Staging::Files{false, lower.value(), true};
+    return copy(*manifest, lower.value(), is_small);
+  }
+
+  /// Only one attempt has this tree, so it is never unpacked itself.
+  Result<Staging::Files> on_base(const artifact::Manifest& manifest, const ContentId& base) const {
+    const auto listing = listing_of(listings, base);
+    if (!listing || !is_worth_unpacking(listing->manifest)) return copy(manifest, "", false);
+    const auto placed = std::make_shared<artifact::Manifest>(listing->manifest);
+    artifact::place_entries(placed->entries, directory);
+    const artifact::Digest id = digest_of_tree(base).value();
+    const Result<std::string> lower = unpacked.unpack(id, placed, usage, interrupted, directory);
+    if (!lower.ok()) return lower.error();
+    if (auto files =
+            write_upper(LayeredTrees::on({id, lower.value(), placed}, manifest, directory)))
+      return *files;
+    return copy(manifest, "", false);
+  }
+
+  /// After a failure, the caller's next method reports any error that it shares.
+  std::optional<Staging::Files> write_upper(
+      const std::shared_ptr<const LayeredTrees::Layers>& layers) const {
+    const auto fill = [&](const std::string& work) -> Status {
+      if (Status written = layers->upper.write(store, work, interrupted); !written.ok())
+        return written;
+      return unpacked.reserve(layers->lower_path) ? success()
+                                                  : Error{Code::busy, "the lower layer is gone"};
+    };
+    if (!layers || layers->upper_paths.empty() ||
+        !stage_copy(path, tree, fill, layers->upper_paths).ok())
+      return std::nullopt;
+    return Staging::Files{false, layers->lower_path, false, ContentId(layers->lower_tree.bytes())};
+  }
+
+  Result<Staging::Files> copy(const artifact::Manifest& manifest, const std::string& from,
+                              bool is_shareable) const {
+    const Status staged = stage_copy(path, tree, [&](const std::string& work) -> Status {
+      if (from.empty()) return artifact::materialise_tree(manifest, store, work, interrupted);
+      const auto made = artifact::materialise(from, entries_of(manifest), work, interrupted);
+      if (!made.ok()) return made.error();
+      if (made.value().entries.size() == manifest.entries.size()) return success();
+      return Error{Code::io, "cannot read some files in " + from};
+    });
+    if (!staged.ok()) return staged.error();
+    return Staging::Files{is_shareable, "", !from.empty()};
+  }
+};
 
 /// Sets `copy` to the tree's ID and JobLayout::directory if another attempt can use the copy now.
 Result<std::vector<wire::ResultFile>> gather(TreeListings& listings, const Subject& subject,
@@ -217,6 +271,7 @@ Staging::Staging(Pool& pool, const artifact::ChunkStore& store, artifact::Unpack
       store_(store),
       unpacked_(unpacked),
       listings_(std::make_shared<TreeListings>(store)),
+      layered_(std::make_shared<LayeredTrees>(unpacked)),
       attempts_folder_(std::move(attempts_folder)) {
   remove_old();
 }
@@ -254,16 +309,19 @@ void Staging::settle(const Fence& fence) {
 }
 
 void Staging::prepare(const Fence& fence, ContentId tree, Prepared done, Overlay overlay,
-                      std::string whole, Usage usage, std::string directory) {
+                      std::string whole, Usage usage, std::string directory,
+                      std::optional<ContentId> base) {
   Attempt& asked = attempt(fence);
   asked.interrupted = std::make_shared<std::atomic<bool>>(false);
   asked.strand.ask(
       [path = AttemptFolder::staged_path_of(attempts_folder_, fence), tree = std::move(tree),
        interrupted = asked.interrupted, overlay, whole = std::move(whole), usage = std::move(usage),
        directory = std::move(directory), &store = store_, &unpacked = unpacked_,
-       listings = listings_] {
-        return stage(store, unpacked, path, tree, choose_overlay(*listings, tree, overlay, whole),
-                     usage, directory, [&] { return interrupted->load(); });
+       listings = listings_, layered = layered_, base = std::move(base)] {
+        const StageWork work{store,     unpacked,  *layered,
+                             *listings, path,      tree,
+                             usage,     directory, [&] { return interrupted->load(); }};
+        return work.run(choose_overlay(*listings, tree, overlay, whole) == Overlay::gladly, base);
       },
       [this, fence, interrupted = asked.interrupted,
        done = std::move(done)](const Result<Files>& staged) {

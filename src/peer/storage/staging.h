@@ -22,6 +22,7 @@
 
 namespace gpl::peer {
 
+class LayeredTrees;
 class TreeListings;
 
 /// What of an attempt waits to be fetched, ordered by path.
@@ -47,6 +48,9 @@ class Staging {
     bool can_be_shared = false;  ///< the copy, with attempts that come later
     std::string lower = {};      ///< there is no copy: the unpacked tree, for an overlay
     bool unpacked = false;       ///< perhaps just now
+    /// If set, `lower` has this other tree, and the staged directory has the differences. The
+    /// caller must declare its use at once.
+    ContentId lower_tree = {};
   };
   using Usage = std::optional<artifact::UnpackedTrees::Usage>;
   using Prepared = std::function<void(Result<Files> staged)>;
@@ -67,8 +71,10 @@ class Staging {
   /// tree must be pinned until then.
   /// `whole`: a folder that has to lie in `work` with all that is in it; "": none.
   /// `usage`: if set, an unpacked tree that is not in use may be updated to this one.
+  /// `base`: if set, the keeper accepts an upper layer. Unless it is "", it is the lower one.
   void prepare(const Fence& fence, ContentId tree, Prepared done, Overlay overlay = Overlay::never,
-               std::string whole = {}, Usage usage = {}, std::string directory = {});
+               std::string whole = {}, Usage usage = {}, std::string directory = {},
+               std::optional<ContentId> base = {});
   /// The attempt ends before it begins: what is being staged, or was, is removed, and not told.
   void cancel(const Fence& fence);
 
@@ -100,6 +106,7 @@ class Staging {
   const artifact::ChunkStore& store_;
   artifact::UnpackedTrees& unpacked_;
   std::shared_ptr<TreeListings> listings_;  // Work in the pool may outlive this object.
+  std::shared_ptr<LayeredTrees> layered_;
   std::string attempts_folder_;
   std::map<Fence, std::unique_ptr<Attempt>> attempts_;
 };

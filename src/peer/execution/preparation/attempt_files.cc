@@ -61,20 +61,31 @@ void AttemptFiles::add_inputs(const Fence& attempt, const Bringing& bringing, bo
 /// hand their copies on.
 void AttemptFiles::stage(const Fence& attempt, const Bringing& bringing, bool is_short) {
   using Overlay = Staging::Overlay;
-  deps_.staging.prepare(attempt, bringing.tree,
-                        then(bringing_, attempt,
-                             [this, attempt](Bringing& here, const Result<Staging::Files>& files) {
-                               if (!files.ok()) return fail_to_bring(attempt, here, files.error());
-                               bringing_.erase(attempt);
-                               deps_.keeper.send(wire::to_keeper::Staged{
-                                   attempt, {}, files.value().can_be_shared, files.value().lower});
-                               if (files.value().unpacked) deps_.data.collect(DataSets::Need::tidy);
-                             }),
-                        !bringing.can_overlay ? Overlay::never
-                        : is_short            ? Overlay::unless_shared
-                                              : Overlay::gladly,
+  const Overlay overlay = !bringing.can_overlay ? Overlay::never
+                          : is_short            ? Overlay::unless_shared
+                                                : Overlay::gladly;
+  const auto staged = [this, attempt](Bringing& here, const Result<Staging::Files>& files) {
+    files.ok() ? report(attempt, files.value()) : fail_to_bring(attempt, here, files.error());
+  };
+  std::optional<ContentId> base;
+  if (deps_.keeper.level() >= decltype(wire::to_keeper::Staged::has_upper)::added_in &&
+      !bringing.directory.empty())
+    base.emplace();
+  deps_.staging.prepare(attempt, bringing.tree, then(bringing_, attempt, staged), overlay,
                         bringing.checkpoint, is_short ? std::nullopt : deps_.data.usage(),
-                        bringing.directory);
+                        bringing.directory, std::move(base));
+}
+
+void AttemptFiles::report(const Fence& attempt, const Staging::Files& files) {
+  const Bringing brought = std::move(bringing_.extract(attempt).mapped());
+  wire::to_keeper::Staged staged{attempt, {}, files.can_be_shared, files.lower};
+  staged.has_upper = !files.lower_tree.empty();
+  if (*staged.has_upper)
+    deps_.pins.pin(brought.job, files.lower_tree, [&local = deps_.local](const Status& pinned) {
+      if (!pinned.ok()) local.note(pinned.error().message);
+    });
+  deps_.keeper.send(std::move(staged));
+  if (files.unpacked) deps_.data.collect(DataSets::Need::tidy);
 }
 
 void AttemptFiles::fail_to_bring(const Fence& attempt, Bringing& bringing, const Error& why) {

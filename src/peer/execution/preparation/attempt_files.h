@@ -32,6 +32,7 @@ class AttemptFiles {
     TreePulls& pulls;
     JobTrees& trees;
     DataSets& data;
+    InputPins& pins;
     KeeperLink& keeper;
     JobInputs& inputs;
     FetchFaults& faults;
@@ -65,6 +66,7 @@ class AttemptFiles {
   void bring(const Fence& attempt, Bringing& bringing);
   void add_inputs(const Fence& attempt, const Bringing& bringing, bool is_short);
   void stage(const Fence& attempt, const Bringing& bringing, bool is_short);
+  void report(const Fence& attempt, const Staging::Files& files);
   void fail_to_bring(const Fence& attempt, Bringing& bringing, const Error& why);
   void give_back(const Fence& attempt, const std::string& reason);
   void retry(const Fence& attempt);
