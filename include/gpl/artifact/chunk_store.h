@@ -16,6 +16,7 @@
 #include "gpl/artifact/chunk.h"
 #include "gpl/artifact/intake.h"
 #include "gpl/artifact/manifest.h"
+#include "gpl/artifact/output_index.h"
 #include "gpl/core/result.h"
 #include "gpl/core/time.h"
 #include "gpl/posix/fd.h"
@@ -41,6 +42,7 @@ struct StoreFolders {
   posix::Fd intakes;  ///< a folder for each intake
   posix::Fd damaged;  ///< objects that turned out not to be what their names say
   std::shared_ptr<ChunkIndex> index;
+  OutputIndex outputs;
   std::atomic<bool> has_missed = false;
   std::atomic<bool> writes_file_objects = false;
 
@@ -121,6 +123,9 @@ class ChunkStore {
   Result<StoredChunk> chunk(const Digest& id) const;
   /// The same for a caller that reads many chunks: `pack` keeps the latest pack open.
   Result<StoredChunk> chunk(const Digest& id, OpenObject& pack) const;
+  /// Like `chunk`, but also reads from output files.
+  Result<Chunk> any_chunk(const Digest& id) const;
+  OutputIndex& outputs() const { return folders_->outputs; }
   Result<Manifest> tree(const Digest& id) const;
   /// Creates the file `entry` below the directory `destination` as a hard link into the store,
   /// after verifying its content. Nobody may write to that file. Returns false if the store does

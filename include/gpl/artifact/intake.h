@@ -24,6 +24,7 @@ Result<std::vector<Digest>> missing(const Manifest& manifest, ChunkSink& sink);
 Digest file_id(const TreeEntry& entry);
 
 class FileObject;
+struct OutputFile;
 struct StoreFolders;
 
 /// A chunk as it lies in an object of the store.
@@ -50,7 +51,11 @@ class Intake : public ChunkSink {
   Intake& operator=(Intake&&) = delete;
   ~Intake() override;
 
+  /// Puts the chunks that an output file on this machine has, so they are not missing.
   Result<std::vector<Digest>> missing(const std::vector<Digest>& ids) override;
+  /// If the store has all chunks of the file, as it has after a checkpoint, replaces them by a link
+  /// to it.
+  Status deduplicate(const OutputFile& file);
   /// Errors io with what to do: the disk is full. Every 64 MiB there is a commit, so that a long
   /// intake that breaks off begins where it stopped.
   Status put(const Chunk& chunk) override;
@@ -73,6 +78,8 @@ class Intake : public ChunkSink {
   Intake(StoreFolders& folders, std::string name, posix::Fd folder, posix::Fd keep);
 
   Status put_into_file(const Chunk& chunk, const FilePosition& position);
+  Result<std::vector<Digest>> find_absent(const std::vector<Digest>& ids);
+  bool link_output(const OutputFile& file);
   Status commit_if_due();
   Result<unsigned> commit_files();
   Status write_pack_buffer();

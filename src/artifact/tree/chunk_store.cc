@@ -509,9 +509,21 @@ Result<StoredChunk> ChunkStore::chunk(const Digest& id) const {
 
 Result<StoredChunk> ChunkStore::chunk(const Digest& id, OpenObject& pack) const {
   Result<StoredChunk> chunk = load_chunk(*folders_, id, pack);
-  if (!chunk.ok() && chunk.error().code == Code::busy) chunk = load_chunk(*folders_, id, pack);
+  // The chunk may just have moved to another object.
+  if (!chunk.ok() && (chunk.error().code == Code::busy || chunk.error().code == Code::not_found))
+    chunk = load_chunk(*folders_, id, pack);
   if (!chunk.ok()) folders_->has_missed = true;
   return chunk.ok() ? std::move(chunk) : as_missing(std::move(chunk).error());
+}
+
+Result<Chunk> ChunkStore::any_chunk(const Digest& id) const {
+  if (const auto output = outputs().find(id); output && !has(id)) {
+    if (std::optional<Chunk> read = output->read()) return *std::move(read);
+    return Error{Code::not_found, "the output file with chunk " + id.hex() + " is gone"};
+  }
+  Result<StoredChunk> stored = chunk(id);
+  if (!stored.ok()) return stored.error();
+  return std::move(stored).value().chunk;
 }
 
 bool ChunkStore::link_file(const TreeEntry& entry, int destination,

@@ -14,9 +14,10 @@ bool FileLinker::link(int destination) const {
   const std::optional<std::string> name = best_object();
   if (!name) return false;
   Result<FileObject> opened = FileObject::open(folders_, *name);
-  if (!opened.ok() || !opened.value().try_exclusive_lock() || opened.value().is_linked())
-    return false;
+  if (!opened.ok() || !opened.value().try_exclusive_lock()) return false;
   FileObject& object = opened.value();
+  if (object.is_linked() && !(object.is_only_output(entry_) && object.matches(entry_)))
+    return false;
   if (!object.matches(entry_)) {
     const Result<FileObject::Rows> rows = object.rows();
     if (!rows.ok() || !is_worth_converting(rows.value()) ||

@@ -11,8 +11,10 @@
 #include <optional>
 #include <string_view>
 
+#include "artifact/tree/parallel.h"
 #include "artifact/tree/positional_io.h"
 #include "gpl/artifact/chunk_store.h"
+#include "gpl/artifact/file_hashes.h"
 #include "gpl/core/bytes.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
@@ -114,6 +116,52 @@ Result<FileObject> FileObject::open_for_writing(const StoreFolders& folders,
   object.data_ = open_in(object.directory_, "data", O_RDWR);
   if (!object.data_.valid()) return object.failure("open");
   return opened;
+}
+
+std::optional<FileObject::Rows> FileObject::create_from(const StoreFolders& folders,
+                                                        const std::string& name, int scratch,
+                                                        const OutputFile& file) {
+  struct stat status {};
+  // A job may have linked the file from a place where it can change.
+  if (::lstat(file.path.c_str(), &status) != 0 || !S_ISREG(status.st_mode) ||
+      status.st_nlink != 1 || status.st_uid != ::geteuid() || (status.st_mode & S_IRUSR) == 0)
+    return std::nullopt;
+  FileObject object(folders, name);
+  if (!create_empty_object(scratch, name) || ::unlinkat(scratch, data_path(name).c_str(), 0) != 0 ||
+      ::linkat(AT_FDCWD, file.path.c_str(), scratch, data_path(name).c_str(), 0) != 0 ||
+      ::symlinkat(file.path.c_str(), scratch, (name + "/origin").c_str()) != 0 ||
+      !object.open_files(scratch).ok())
+    return std::nullopt;
+  constexpr std::size_t max_threads = 4;
+  std::vector<ChunkRow> rows(chunk_count(file.size_bytes));
+  const auto verify = [&](std::size_t index, const StopCheck&) -> Status {
+    const Digest id = *chunk_id_at(file.hash, index);
+    if (id == zero_chunk_id() && object.is_hole(static_cast<std::uint32_t>(index)))
+      return success();
+    const auto bytes =
+        read_at(object.data_.get(), data_offset(index), chunk_size_at(file.size_bytes, index));
+    if (!bytes || digest_of(*bytes) != id) return Error{Code::invalid, "hash mismatch"};
+    rows[index] = {id, static_cast<std::uint32_t>(bytes->size()), quick_sum(*bytes)};
+    return success();
+  };
+  if (!run_in_parallel(rows.size(), max_threads, {}, verify).ok()) return std::nullopt;
+  for (std::uint32_t index = 0; index < rows.size(); ++index)
+    if (rows[index].size_bytes > 0) object.uncommitted_[index] = rows[index];
+  Result<Rows> committed = object.commit();
+  const Result<StoreLock> lock = StoreLock::shared(folders);
+  if (!committed.ok() || !lock.ok() ||
+      ::renameat(scratch, name.c_str(), folders.objects.get(), name.c_str()) != 0)
+    return std::nullopt;
+  return std::move(committed).value();
+}
+
+bool FileObject::is_only_output(const TreeEntry& entry) const {
+  const struct stat data = status_of_file(data_);
+  struct stat origin {};
+  return data.st_nlink == 2 && ::fstatat(directory_.get(), "origin", &origin, 0) == 0 &&
+         origin.st_ino == data.st_ino && (data.st_mode & 0777U) == entry.mode &&
+         posix::mtime_ns(data) == entry.mtime_ns &&
+         static_cast<std::uint64_t>(data.st_size) == entry.size_bytes;
 }
 
 Status FileObject::remove(const StoreFolders& folders, const std::string& name) {

@@ -15,6 +15,7 @@
 
 namespace gpl::artifact {
 
+struct OutputFile;
 struct StoreFolders;
 
 /// A store object that keeps the chunks of one large file at their offsets, so that an unpacked
@@ -42,6 +43,10 @@ class FileObject {
   static std::string data_path(const std::string& name) { return name + "/data"; }
 
   using Rows = std::map<std::uint32_t, ChunkRow>;  ///< by index in the file
+  /// Creates an object whose `data` is a second name of the file, after verifying that. Its link
+  /// `origin` leads to the first name. Returns nothing if the file is unsuitable.
+  static std::optional<Rows> create_from(const StoreFolders& folders, const std::string& name,
+                                         int scratch, const OutputFile& file);
   /// The chunks that are present and survive a power loss.
   Result<Rows> rows() const;
 
@@ -72,9 +77,11 @@ class FileObject {
   /// Whether the object holds exactly the content of `entry`, according to its list.
   bool matches(const TreeEntry& entry) const;
   /// Creates `entry.path` in the directory `destination` as a link to `data`, with the entry's mode
-  /// and time. Requires `matches` and that it is not linked yet. Returns false on failure.
+  /// and time. Requires `matches`, and that no tree has it yet. Returns false on failure.
   bool link(const TreeEntry& entry, int destination);
   bool is_linked() const;
+  /// Whether its only other name is the output file, with the entry's mode and time.
+  bool is_only_output(const TreeEntry& entry) const;
 
  private:
   FileObject(const StoreFolders& folders, std::string name)

@@ -6,11 +6,13 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <set>
 #include <utility>
 
 #include "artifact/tree/chunk_index.h"
 #include "artifact/tree/file_object.h"
 #include "gpl/artifact/chunk_store.h"
+#include "gpl/artifact/file_hashes.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/file_system.h"
@@ -111,7 +113,69 @@ Intake::~Intake() {
   (void)posix::remove_tree_at(folders_->intakes.get(), name_);
 }
 
+bool Intake::link_output(const OutputFile& file) {
+  if (!folders_->writes_file_objects || !file.may_link ||
+      file.size_bytes < OutputFile::min_linked_bytes)
+    return false;
+  const std::string name = file_object_name(digest_of(file.hash + file.path));
+  const std::optional<FileObject::Rows> rows =
+      FileObject::create_from(*folders_, name, folder_.get(), file);
+  if (rows) folders_->index->add(name, *rows);
+  return rows.has_value();
+}
+
+Status Intake::deduplicate(const OutputFile& file) {
+  std::set<Digest> ids;
+  std::set<std::string> objects;
+  for (std::uint64_t index = 0; const auto id = chunk_id_at(file.hash, index); ++index) {
+    if (*id == zero_chunk_id()) continue;
+    ids.insert(*id);
+    if (const auto place = folders_->index->find(*id); place && is_file_object_name(*place->object))
+      objects.insert(*place->object);
+  }
+  const auto is_linked = [&](const std::string& name) {
+    const Result<FileObject> object = FileObject::open(*folders_, name);
+    return object.ok() && object.value().is_linked();
+  };
+  const Result<std::vector<Digest>> absent = find_absent({ids.begin(), ids.end()});
+  if (!absent.ok()) return absent.error();
+  if (ids.empty() || !absent.value().empty() || std::ranges::any_of(objects, is_linked) ||
+      !link_output(file))
+    return success();
+  if (const Result<unsigned> durable = folders_->sync_names(); !durable.ok())
+    return durable.error();
+  const Result<StoreLock> lock = StoreLock::exclusive(*folders_);
+  if (!lock.ok()) return lock.error();
+  for (const Digest& id : ids) ::unlinkat(folders_->objects.get(), raw_chunk_name(id).c_str(), 0);
+  Status trimmed = success();
+  for (const std::string& name : objects)
+    if (Result<FileObject> object = FileObject::open(*folders_, name); object.ok() && trimmed.ok())
+      trimmed = object.value().trim([&](const Digest& id) { return !ids.contains(id); });
+  if (!objects.empty()) folders_->index->forget();
+  return trimmed;
+}
+
 Result<std::vector<Digest>> Intake::missing(const std::vector<Digest>& ids) {
+  Result<std::vector<Digest>> absent = find_absent(ids);
+  if (!absent.ok()) return absent;
+  std::map<std::shared_ptr<const OutputFile>, bool> is_linked;
+  std::vector<Digest> rest;
+  for (const Digest& id : absent.value()) {
+    const std::optional<OutputIndex::Place> output = folders_->outputs.find(id);
+    if (output && id != zero_chunk_id()) {
+      const auto [file, is_new] = is_linked.try_emplace(output->file);
+      if (is_new) file->second = link_output(*output->file);
+      if (file->second) continue;
+    }
+    if (const std::optional<Chunk> chunk = output ? output->read() : std::nullopt; !chunk)
+      rest.push_back(id);
+    else if (Status copied = put(*chunk); !copied.ok())
+      return copied.error();
+  }
+  return rest;
+}
+
+Result<std::vector<Digest>> Intake::find_absent(const std::vector<Digest>& ids) {
   const Result<StoreLock> lock = StoreLock::shared(*folders_);
   if (!lock.ok()) return lock.error();
   ChunkLookup stored(*folders_);

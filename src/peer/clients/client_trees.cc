@@ -135,11 +135,11 @@ void ClientTrees::fetch(const OpenQuestion& question, wire::FetchChunks& asked) 
         for (const ContentId& name : ids) {
           const auto id = artifact::Digest::from_bytes(name);
           if (!id) return Error{Code::invalid, "invalid chunk hash"};
-          const Result<artifact::StoredChunk> stored = store.chunk(*id);
+          const Result<artifact::Chunk> stored = store.any_chunk(*id);
           if (!stored.ok()) return stored.error();
-          if (!bundle.has_room_for(stored.value().chunk))
+          if (!bundle.has_room_for(stored.value()))
             return Error{Code::too_large, "the requested chunks do not fit into one bundle"};
-          bundle.add(stored.value().chunk);
+          bundle.add(stored.value());
         }
         return bundle.close(is_far);
       },

@@ -41,6 +41,7 @@
 #include "peer/results/result_reader.h"
 #include "peer/results/result_search.h"
 #include "peer/results/result_store.h"
+#include "peer/results/shared_fetches.h"
 #include "peer/results/tree_copies.h"
 #include "peer/storage/data_sets.h"
 #include "peer/storage/input_eviction.h"
@@ -175,7 +176,7 @@ struct DownloadContext {
   FarSessions& far;
   ReplicatedState& replicated;
   LocalAttempts& attempts;
-  FarSessions& bulk;
+  SharedFetches& fetches;
   ResultReader& reader;
   ResultStore& results;
   const LooseFileSources& loose_files;

@@ -73,7 +73,7 @@ RequestRouter::RequestRouter(const LocalPeer& local, Cluster& cluster, Storage& 
                         cluster.far(),
                         cluster.replicated(),
                         storage.attempts(),
-                        storage.bulk(),
+                        results.download_dependencies().fetches,
                         results.reader(),
                         results.store(),
                         results.loose_file_sources()},

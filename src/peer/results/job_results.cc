@@ -4,7 +4,7 @@ namespace gpl::peer {
 
 JobResults::JobResults(const LocalPeer& local, Cluster& cluster, Storage& storage)
     : local_(local),
-      store_(storage.pool(), local.state_folder),
+      store_(storage.pool(), local.state_folder, &storage.store()),
       reader_({.local = local,
                .pool = storage.pool(),
                .replicated = cluster.replicated(),
@@ -12,6 +12,7 @@ JobResults::JobResults(const LocalPeer& local, Cluster& cluster, Storage& storag
                .attempts = storage.attempts(),
                .results = store_,
                .trees = storage.trees()}),
+      fetches_(local.loop, storage.bulk()),
       search_dependencies_{.local = local,
                            .replicated = cluster.replicated(),
                            .mesh = cluster.mesh(),
@@ -22,7 +23,9 @@ JobResults::JobResults(const LocalPeer& local, Cluster& cluster, Storage& storag
                              .pool = storage.pool(),
                              .bulk = storage.bulk(),
                              .names = cluster.names(),
-                             .reader = reader_},
+                             .reader = reader_,
+                             .fetches = fetches_,
+                             .store = storage.store()},
       loose_file_sources_{.local = local,
                           .pool = storage.pool(),
                           .replicated = cluster.replicated(),

@@ -34,6 +34,7 @@ class JobResults {
   const LocalPeer& local_;
   ResultStore store_;
   ResultReader reader_;
+  SharedFetches fetches_;
   ResultSearch::Dependencies search_dependencies_;
   ResultDownload::Dependencies download_dependencies_;
   LooseFileSources loose_file_sources_;

@@ -12,6 +12,7 @@
 #include "peer/cluster/links/far_sessions.h"
 #include "peer/cluster/peer_names.h"
 #include "peer/results/result_reader.h"
+#include "peer/results/shared_fetches.h"
 
 namespace gpl::peer {
 
@@ -26,17 +27,20 @@ class ResultDownload {
     FarSessions& bulk;
     PeerNames& names;
     ResultReader& reader;
+    SharedFetches& fetches;
+    const artifact::ChunkStore& store;
   };
 
   /// Starts at once. `done` is called once, later, and may destroy the download.
   ResultDownload(const Dependencies& dependencies, JobId job, transfer::Files files,
                  std::shared_ptr<transfer::DownloadTarget> target, Duration holder_timeout,
-                 std::function<void(transfer::Failures)> done);
+                 std::function<void(transfer::Failures)> done, bool is_source = false);
 
  private:
   void request(wire::FetchChunks fetch, transfer::Download::Response respond);
 
   Dependencies deps_;
+  bool is_source_;  ///< the files are those that the job was submitted with
   Ticket ticket_;
   transfer::Download download_;
 };

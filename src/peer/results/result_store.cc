@@ -6,12 +6,14 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "gpl/artifact/file_hashes.h"
 #include "gpl/artifact/sync_batch.h"
 #include "gpl/attempt/attempt_folder.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/job_files.h"
+#include "gpl/posix/privileges.h"
 
 namespace gpl::peer {
 namespace {
@@ -67,8 +69,10 @@ Status remove_attempt_results(const std::string& directory) {
 
 }  // namespace
 
-ResultStore::ResultStore(Pool& pool, const std::string& state_folder)
+ResultStore::ResultStore(Pool& pool, const std::string& state_folder,
+                         const artifact::ChunkStore* chunks)
     : pool_(pool),
+      chunks_(chunks),
       attempts_directory_(state_folder + "/attempts"),
       copies_directory_(state_folder + "/copies"),
       changes_(pool) {}
@@ -79,8 +83,10 @@ std::string ResultStore::directory_of(const AttemptResults& results) const {
 }
 
 Status ResultStore::restore() {
+  is_restoring_ = true;
   Status own = restore_directory(attempts_directory_, false);
   Status copies = restore_directory(copies_directory_, true);
+  is_restoring_ = false;
   return own.ok() ? copies : own;
 }
 
@@ -178,11 +184,44 @@ void ResultStore::seal_copies(std::shared_ptr<const std::vector<AttemptResults>>
 
 void ResultStore::add(AttemptResults results) {
   if (results.is_empty()) return;
+  share_chunks(results);
   const std::pair key(results.attempt.task, results.attempt);
   jobs_[results.job].insert_or_assign(key, std::move(results));
 }
 
+void ResultStore::share_chunks(const AttemptResults& results) {
+  if (chunks_ == nullptr) return;
+  const std::string root = directory_of(results) + "/files/";
+  std::vector<artifact::OutputFile> files;
+  for (std::size_t i = 0; i < results.files.size(); ++i)
+    if (const wire::ResultFile& file = results.files[i];
+        *file.stored && file.size_bytes > 0 && !file.is_link &&
+        results.presence[i] == FilePresence::stored)
+      files.push_back({root + file.path, file.size_bytes, (*file.stored)->content,
+                       results.is_received() || !posix::isolates_jobs()});
+  chunks_->outputs().set(attempt::AttemptFolder::name_of(results.attempt), files);
+  std::erase_if(files, [](const artifact::OutputFile& file) {
+    return file.size_bytes < artifact::OutputFile::min_linked_bytes;
+  });
+  if (files.empty() || is_restoring_) return;
+  // A failure only leaves both copies in place.
+  changes_.submit(
+      [files = std::move(files), &store = *chunks_, interrupted = interrupted_] {
+        for (const artifact::OutputFile& file : files)
+          if (!*interrupted &&
+              store.has(artifact::chunk_id_at(file.hash, 0).value_or(artifact::Digest())))
+            if (Result<artifact::Intake> intake = store.intake(); intake.ok())
+              (void)intake.value().deduplicate(file);
+      },
+      {}, Pool::Length::lengthy);
+}
+
+void ResultStore::unshare_chunks(const Fence& attempt) {
+  if (chunks_ != nullptr) chunks_->outputs().set(attempt::AttemptFolder::name_of(attempt), {});
+}
+
 void ResultStore::erase(JobId job, const Fence& attempt) {
+  unshare_chunks(attempt);
   const auto attempts = jobs_.find(job);
   if (attempts == jobs_.end()) return;
   attempts->second.erase({attempt.task, attempt});
@@ -374,6 +413,7 @@ void ResultStore::remove_job(JobId job, const std::vector<Fence>& uncollected, D
   for (const AttemptResults* results : of_job(job)) {
     directories.push_back(directory_of(*results));
     if (results->is_received()) trees.push_back(directories.back());
+    unshare_chunks(results->attempt);
     had_copy = had_copy || results->is_copy();
   }
   jobs_.erase(job);

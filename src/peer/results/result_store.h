@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "gpl/artifact/chunk_store.h"
 #include "gpl/core/attempt.h"
 #include "gpl/core/id.h"
 #include "gpl/core/result.h"
@@ -37,7 +38,9 @@ class ResultStore {
  public:
   using Done = std::function<void(Status)>;
 
-  ResultStore(Pool& pool, const std::string& state_folder);
+  /// `chunks`, which must outlive the pool, gets to know the files.
+  ResultStore(Pool& pool, const std::string& state_folder,
+              const artifact::ChunkStore* chunks = nullptr);
   ~ResultStore() { *interrupted_ = true; }
   ResultStore(const ResultStore&) = delete;
   ResultStore& operator=(const ResultStore&) = delete;
@@ -108,12 +111,16 @@ class ResultStore {
 
   AttemptResults* find_mutable(JobId job, const Fence& attempt);
   Status restore_directory(const std::string& directory, bool are_copies);
+  void share_chunks(const AttemptResults& results);
+  void unshare_chunks(const Fence& attempt);
   void sync_next();
   void mark(AttemptResults& results, FileMark what, std::vector<std::size_t> files);
   void delete_files(const AttemptResults& results, const std::vector<std::size_t>& files);
   void erase(JobId job, const Fence& attempt);
 
   Pool& pool_;
+  const artifact::ChunkStore* chunks_;
+  bool is_restoring_ = false;
   std::string attempts_directory_;
   std::string copies_directory_;
   std::map<JobId, Attempts> jobs_;

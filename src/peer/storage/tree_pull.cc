@@ -53,6 +53,20 @@ PullPlan missing_parts(const artifact::ChunkStore& store, const artifact::Manife
   return parts;
 }
 
+/// Takes the chunks that output files on this peer have.
+Status take_from_outputs(const artifact::ChunkStore& store, const artifact::Manifest& manifest) {
+  std::vector<artifact::Digest> ids;
+  for (const artifact::TreeEntry& entry : manifest.entries)
+    for (const artifact::Digest& id : entry.chunks)
+      if (store.outputs().find(id)) ids.push_back(id);
+  if (ids.empty()) return success();
+  Result<artifact::Intake> intake = store.intake();
+  if (!intake.ok()) return intake.error();
+  if (const auto rest = intake.value().missing(ids); !rest.ok()) return rest.error();
+  const Result<artifact::Committed> committed = intake.value().commit();
+  return committed.ok() ? success() : committed.error();
+}
+
 /// `encoded`: the manifest, which is kept first, so that the tree's pin keeps its chunks; "": it
 /// may be here. Code::not_found: it is not.
 PullPlan plan_of(const artifact::ChunkStore& store, const artifact::Digest& id,
@@ -66,6 +80,7 @@ PullPlan plan_of(const artifact::ChunkStore& store, const artifact::Digest& id,
     if (const auto put = intake.value().put_encoded_tree(encoded); !put.ok()) return put.error();
     if (const auto kept = intake.value().commit(); !kept.ok()) return kept.error();
   }
+  if (Status taken = take_from_outputs(store, manifest.value()); !taken.ok()) return taken.error();
   return missing_parts(store, manifest.value());
 }
 

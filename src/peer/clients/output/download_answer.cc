@@ -21,7 +21,6 @@ class ResultChunksAnswer : public AnsweringWith<DownloadContext> {
   ResultChunksAnswer(ClientSession& session, OpenQuestion question, const DownloadContext& context,
                      wire::FetchChunks request)
       : AnsweringWith(session, std::move(question), context), request_(std::move(request)) {}
-  ~ResultChunksAnswer() override { context().bulk.forget(relayed_); }
 
   void begin() override {
     const PeerId holder = request_.results->value().holder;
@@ -31,18 +30,17 @@ class ResultChunksAnswer : public AnsweringWith<DownloadContext> {
                                      chunks.ok() ? answer(std::move(chunks).value())
                                                  : refuse(chunks.error());
                                    });
-    relayed_ = context().bulk.ask(
-        holder, std::move(request_), [this, holder](Result<wire::Answer> response) {
-          if (response.ok()) return answer(std::move(response).value());
-          if (response.error().code == Code::busy) return answer(wire::Again{});
-          refuse(Error{Code::not_found,
-                       "peer " + context().names.of(holder) + ": " + response.error().message});
-        });
+    context().fetches.fetch(SharedFetches::Reader::client, request_,
+                            guarded([this, holder](Result<wire::Answer> response) {
+                              if (response.ok()) return answer(std::move(response).value());
+                              if (response.error().code == Code::busy) return answer(wire::Again{});
+                              refuse(Error{Code::not_found, "peer " + context().names.of(holder) +
+                                                                ": " + response.error().message});
+                            }));
   }
 
  private:
   wire::FetchChunks request_;
-  FarSessions::Number relayed_ = 0;
 };
 
 std::optional<PeerId> far_file(const ClientSession& session, JobId job, TaskId task,

@@ -161,7 +161,12 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
     if (const Grid* grid = job != nullptr ? grid_of(*job->description) : nullptr) grid_ = *grid;
     auto& far_files = session().far_files[request_.job];
     for (std::size_t i = 0; i < results.files.size(); ++i) {
-      const wire::ResultFile& file = results.files[i];
+      wire::ResultFile& file = results.files[i];
+      // A download starts with the first holder, and this peer need not relay what it has.
+      if (*file.stored)
+        std::ranges::stable_partition((*file.stored)->holders, [this](PeerId peer) {
+          return peer == context().local.identity.peer;
+        });
       // A client that has followed a running file also reads its end in pieces.
       if (*file.stored && is_current_release() && !far_files.contains({file.task, file.path}))
         continue;
