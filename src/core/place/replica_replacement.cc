@@ -77,14 +77,14 @@ class ReplacementPlanner {
   Wish& wish() { return pass_.wish_of(job_); }
 
   std::optional<std::size_t> find_free_room() {
-    return pass_.search().best(wish(), job_.submitter.peer,
+    return pass_.search().best(wish(), {state_, job_},
                                [&](std::size_t room) { return !pass_.refuses(job_, room, true); });
   }
 
   /// A move skips the back-off, so a replica that fails everywhere must not move in circles.
   std::optional<std::size_t> find_untried_room() {
     Wish& steered = wish();
-    return pass_.search().best(steered, job_.submitter.peer, [&](std::size_t room) {
+    return pass_.search().best(steered, {state_, job_}, [&](std::size_t room) {
       return !pass_.refuses(job_, room, true) &&
              !has_failed_at(**job_.failure_history, pass_.search().rooms()[room].peer(),
                             cards_of(*steered.seen[room].allocation));

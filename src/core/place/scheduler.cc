@@ -84,7 +84,7 @@ std::vector<command::Placing> Newcomer::place() {
   TaskId task = tasks_of(description_.shape).first;
   for (std::uint64_t left = most_placings(description_); left > 0; --left, ++task.value) {
     if (!placings_.empty() && search_.checks() >= most_checks) break;
-    const auto room = search_.best(wish, home_, [&](std::size_t number) {
+    const auto room = search_.best(wish, {state_, description_, home_}, [&](std::size_t number) {
       return lets(number, *wish.seen[number].allocation);
     });
     if (!room) break;

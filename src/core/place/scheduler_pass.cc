@@ -221,7 +221,7 @@ PassAtWork::Look PassAtWork::look_at_gang(const JobRecord& job, const Gang& gang
     has_closed_peer = has_closed_peer || !offer.links->closed_to.empty();
     return rooms.size() == wanted && !has_closed_peer;
   };
-  search_.best(wish, job.submitter.peer, collect, true);
+  search_.best(wish, {*state_, job}, collect, true);
   if (has_closed_peer) keep_connected(rooms, wanted);
   if (rooms.size() < gang.nodes) {
     await_refusers(job);
@@ -287,7 +287,7 @@ std::uint64_t PassAtWork::batch_of(const JobRecord& job, const Wish& wish) const
 /// Not with a peer that has refused them, unless nobody else could ever begin them.
 std::optional<std::size_t> PassAtWork::find_room(Wish& wish, const JobRecord& job) {
   const auto find = [&](bool for_good) {
-    return search_.best(wish, job.submitter.peer, [&](std::size_t number) {
+    return search_.best(wish, {*state_, job}, [&](std::size_t number) {
       return !refuses(job, number, for_good) && lets(wish, number, job);
     });
   };
@@ -298,7 +298,7 @@ std::optional<std::size_t> PassAtWork::find_room(Wish& wish, const JobRecord& jo
     for (const AttemptId id : state_->placed_of(job.id)) used.insert(state_->find_placed(id)->peer);
     for (const command::Place& place : places_)
       if (place.job == job.id) used.insert(place.placing.peer);
-    room = search_.best(wish, job.submitter.peer, [&](std::size_t number) {
+    room = search_.best(wish, {*state_, job}, [&](std::size_t number) {
       return !used.contains(search_.rooms()[number].peer()) && !refuses(job, number, true) &&
              lets(wish, number, job);
     });

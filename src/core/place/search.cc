@@ -125,9 +125,34 @@ void Search::look(Wish& wish, std::size_t number) {
   seen.lacking_bytes = lacking_bytes(room.view(), wish.asked);
 }
 
-std::optional<std::size_t> Search::best(Wish& wish, PeerId home,
+Locality::Locality(const ClusterState& state, const JobDescription& job, PeerId submitted_at)
+    : home(submitted_at) {
+  // The files of a larger array are everywhere.
+  constexpr std::uint64_t max_tasks = 256;
+  std::set<std::pair<JobId, TaskRange>> counted_tasks;
+  for (const JobInput& input : *job.spec.inputs) {
+    const JobRecord* producer = state.find_job(input.job);
+    if (producer == nullptr) continue;
+    const TaskRange tasks = input.tasks->value_or(tasks_of(producer->description->shape));
+    if (tasks.count() > max_tasks || !counted_tasks.emplace(input.job, tasks).second) continue;
+    for (const StoredTasks& row : state.stored(input.job, tasks)) {
+      const std::uint64_t bytes =
+          bytes_of_size_class(*row.results.size_class) * std::min(row.tasks.count(), tasks.count());
+      input_bytes += bytes;
+      held_bytes[row.worker] += bytes;
+    }
+  }
+}
+
+std::uint64_t Locality::lacking_input_bytes(PeerId peer) const {
+  const auto held = held_bytes.find(peer);
+  return input_bytes - (held != held_bytes.end() ? held->second : 0);
+}
+
+std::optional<std::size_t> Search::best(Wish& wish, const Locality& locality,
                                         const std::function<bool(std::size_t)>& lets,
                                         bool is_gang) {
+  const PeerId home = locality.home;
   std::vector<std::size_t> fitting;
   if (!wish.fits_nowhere) {
     for (std::size_t room = 0; room < rooms_.size(); ++room) {
@@ -139,7 +164,8 @@ std::optional<std::size_t> Search::best(Wish& wish, PeerId home,
   const auto order = [&](std::size_t room) {
     const auto& [memory, capability, unwanted, cpus, memory_left, devices, peer] =
         wish.seen[room].rank;
-    const std::uint64_t lacking = peer == home ? 0 : wish.seen[room].lacking_bytes;
+    const std::uint64_t lacking =
+        (peer == home ? 0 : wish.seen[room].lacking_bytes) + locality.lacking_input_bytes(peer);
     Drawbacks drawbacks = wish.seen[room].drawbacks;
     if (!is_gang && wish.asked.gpus < 2) drawbacks.has_lost_card = false;
     return std::tuple(drawbacks, memory, capability, unwanted, lacking, cpus, peer != home,

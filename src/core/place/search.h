@@ -65,6 +65,20 @@ struct Wish {
   bool never_alone = false;     ///< not on an empty peer either
 };
 
+/// Where a job's files are, apart from the data sets that peers offer.
+struct Locality {
+  Locality(const ClusterState& state, const JobDescription& job, PeerId submitted_at);
+  Locality(const ClusterState& state, const JobRecord& job)
+      : Locality(state, *job.description, job.submitter.peer) {}
+
+  /// A lower bound for the output files of other jobs that the peer would have to fetch.
+  std::uint64_t lacking_input_bytes(PeerId peer) const;
+
+  PeerId home;
+  std::uint64_t input_bytes = 0;
+  std::map<PeerId, std::uint64_t> held_bytes;
+};
+
 /// Looks for places among the peers that take work, by `judge` alone, and counts how often it is
 /// called. What is placed counts from then on. Must not outlive a change of the state.
 class Search {
@@ -91,7 +105,7 @@ class Search {
   /// The fewest drawbacks come first. Where the devices are as good, who lacks least of the data
   /// comes first. Of peers on which as many processors and devices are left, `home` comes first:
   /// its files are there, and nothing has to come from elsewhere.
-  std::optional<std::size_t> best(Wish& wish, PeerId home,
+  std::optional<std::size_t> best(Wish& wish, const Locality& locality,
                                   const std::function<bool(std::size_t)>& lets,
                                   bool is_gang = false);
 

@@ -299,6 +299,10 @@ TaskResults EndedAttempts::results_of(const LocalAttempt& attempt) const {
   left.has_output = output_bytes(attempt) > 0;
   if (const AttemptResults* results = deps_.results.find(attempt.job, fence)) {
     left.has_files = true;
+    std::uint64_t bytes = 0;
+    for (const wire::ResultFile& file : results->files) bytes += file.size_bytes;
+    for (std::uint8_t size_class = 1; size_class <= max_size_class; ++size_class)
+      if (bytes >= bytes_of_size_class(size_class)) left.size_class = size_class;
     left.has_declared_files = std::ranges::any_of(results->files, [](const wire::ResultFile& file) {
       return *file.stored && file.stored->value().is_declared;
     });
