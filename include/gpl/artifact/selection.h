@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <limits>
 #include <memory>
 #include <string>
@@ -32,6 +33,9 @@ struct SelectionOptions {
   std::size_t project_levels = 0;
   /// The user did not choose the root: those files can exclude it, and decrypted files stay behind.
   bool is_implied = false;
+  /// Files that do not count against the limits. It is called only if all files together exceed
+  /// them.
+  std::function<bool(const Entry&)> is_exempt = {};
 };
 
 /// Something that a person must know about the selection.

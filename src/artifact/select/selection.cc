@@ -115,6 +115,11 @@ Status within_limits(const std::string& root, const std::vector<Entry>& entries,
   std::uint64_t bytes = 0;
   count(entries, files, bytes);
   if (files <= options.max_files && bytes <= options.max_bytes && !stopped) return success();
+  if (options.is_exempt) {
+    std::vector<Entry> rest = entries;
+    if (std::erase_if(rest, std::cref(options.is_exempt)) > 0)
+      return within_limits(root, rest, stopped, options);
+  }
   const bool by_files = bytes <= options.max_bytes;
   const auto amount = [](std::uint64_t some_bytes, std::uint64_t some_files) {
     return format_memory_size(some_bytes) + " in " + std::to_string(some_files) +

@@ -22,6 +22,7 @@
 #include "gpl/artifact/path_patterns.h"
 #include "gpl/artifact/unnamed_environments.h"
 #include "gpl/artifact/write_gate.h"
+#include "gpl/client/delivered_files.h"
 #include "gpl/client/download_paths.h"
 #include "gpl/client/progress_line.h"
 #include "gpl/core/job.h"
@@ -330,6 +331,8 @@ Result<artifact::Delivered> JobFiles::bring_level(const Selection& all,
   Result<artifact::Delivered> delivered =
       download(selection, part.target, shows_progress, sparing, record);
   if (delivered.ok()) {
+    if (!is_source_ && !sparing.gate.is_private_target)
+      record_delivered(part.target, delivered.value().done);
     const bool needs_record =
         (is_array_ || sparing.is_provisional) && !sparing.gate.is_private_target;
     record_downloaded(selection, delivered.value(), needs_record ? &record : nullptr);

@@ -7,6 +7,7 @@
 #include "client/environments/python_files.h"
 #include "gpl/artifact/path_patterns.h"
 #include "gpl/artifact/project_files.h"
+#include "gpl/client/delivered_files.h"
 #include "gpl/client/project_layout.h"
 #include "gpl/client/project_notes.h"
 #include "gpl/client/taken_files.h"
@@ -137,6 +138,7 @@ Result<artifact::Selection> select_files(
   if (levels > 0) project.emplace(source, levels, never);
   options.never = std::move(never);
   options.listing = std::move(listing);
+  options.is_exempt = delivered_test();
   options.only_always = is_home_or_root(source);
   if (options.only_always && spec.stage.empty()) {
     voice.say(

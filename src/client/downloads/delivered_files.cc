@@ -1,0 +1,72 @@
+#include "gpl/client/delivered_files.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <optional>
+
+#include "gpl/artifact/chunk.h"
+#include "gpl/config/folders.h"
+#include "gpl/core/bytes.h"
+#include "gpl/posix/file.h"
+
+namespace gpl::client {
+namespace {
+
+constexpr std::size_t delivered_key_bytes = 8;
+constexpr std::size_t max_delivered_record_bytes = std::size_t{16} << 20U;
+
+std::string download_records() {
+  const std::string state = config::user_folders().value_or({}).state;
+  return state.empty() ? "" : state + "/downloads";
+}
+
+/// A file keeps its key when it is renamed.
+std::uint64_t delivered_key(const artifact::Entry& file) {
+  std::string bytes;
+  for (const std::uint64_t number :
+       {file.inode, file.size_bytes, static_cast<std::uint64_t>(file.mtime_ns)})
+    append_le(bytes, number, sizeof number);
+  return artifact::quick_sum(bytes);
+}
+
+std::vector<std::uint64_t> read_delivered_keys() {
+  std::vector<std::uint64_t> keys;
+  for (const char* name : {"/delivered", "/delivered.old"}) {
+    const std::string bytes =
+        posix::read_file_at(AT_FDCWD, download_records() + name, 4 * max_delivered_record_bytes)
+            .value_or("");
+    for (std::size_t at = 0; at + delivered_key_bytes <= bytes.size(); at += delivered_key_bytes)
+      keys.push_back(read_u64(bytes, at));
+  }
+  std::ranges::sort(keys);
+  return keys;
+}
+
+}  // namespace
+
+void record_delivered(const std::string& target, const std::vector<artifact::Entry>& files) {
+  std::string keys;
+  for (const artifact::Entry& file : files)
+    if (struct stat status{};
+        ::lstat((target + "/" + file.path).c_str(), &status) == 0 && S_ISREG(status.st_mode))
+      append_le(keys, delivered_key(artifact::entry_of("", status)), delivered_key_bytes);
+  const std::string directory = keys.empty() ? "" : download_records();
+  if (directory.empty() || !posix::make_folders(directory, 0700).ok()) return;
+  const std::string path = directory + "/delivered";
+  const posix::Fd record(::open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
+  if (posix::write_all(record.get(), keys).ok() &&
+      ::lseek(record.get(), 0, SEEK_END) > off_t{max_delivered_record_bytes})
+    (void)std::rename(path.c_str(), (path + ".old").c_str());
+}
+
+std::function<bool(const artifact::Entry&)> delivered_test() {
+  return [keys = std::optional<std::vector<std::uint64_t>>()](const artifact::Entry& file) mutable {
+    if (!keys) keys = read_delivered_keys();
+    return std::ranges::binary_search(*keys, delivered_key(file));
+  };
+}
+
+}  // namespace gpl::client
