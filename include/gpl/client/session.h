@@ -116,6 +116,8 @@ class Session {
 
   /// How often it was connected: what belongs to one connection is gone when this grows.
   std::uint32_t connection() const { return connections_; }
+  /// Names the peer to try first if this one's disk is full.
+  void prefer_when_full(std::string peer) { preferred_peer_ = std::move(peer); }
   bool connected() const { return greeted_; }
   /// The version of the peer, and the level agreed with it, as of the latest connection.
   const std::string& peer_version() const { return peer_version_; }
@@ -208,6 +210,7 @@ class Session {
   /// Refusals for a full disk, by request. They are delivered only if no other peer can take over.
   std::map<std::uint32_t, wire::Refused> held_refusals_;
   std::set<PeerId> tried_peers_;
+  std::string preferred_peer_;
   Asked alternatives_;
 };
 

@@ -387,6 +387,7 @@ Status Submission::bring_tree(Session& session, const Voice& voice) {
       return error;
     }
   }
+  session.prefer_when_full(needs.on);
   return upload_with_retries(session, [&] { return take_trees(&session, voice); });
 }
 
@@ -427,6 +428,15 @@ Result<Submission::Tree> Submission::take_tree(Session* session, const std::stri
   std::optional<TreeUpload> upload;
   if (session != nullptr) upload.emplace(*session, root.substr(root.rfind('/') + 1), voice);
   NoSink nowhere;
+  const auto hash = [&]() -> Result<artifact::Manifest> {
+    auto hashed = artifact::snapshot_tree(root, entries, &cache, nowhere, posix::wall_clock(), {});
+    if (!hashed.ok()) return hashed.error();
+    (void)cache.save(posix::wall_clock());
+    cache = artifact::StatCache::load(request_.cache_folder, cached);
+    return std::move(hashed).value().manifest;
+  };
+  if (Status fits = upload ? upload->find_room(entries, hash) : success(); !fits.ok())
+    return fits.error();
   Result<artifact::TreeSnapshot> taken = artifact::snapshot_tree(
       root, entries, &cache, upload ? static_cast<artifact::ChunkSink&>(*upload) : nowhere,
       posix::wall_clock(), {});

@@ -1,8 +1,12 @@
 #include "client/inputs/tree_upload.h"
 
 #include <algorithm>
+#include <set>
 #include <thread>
 #include <utility>
+
+#include "gpl/artifact/file_hashes.h"
+#include "gpl/artifact/intake.h"
 
 namespace gpl::client {
 
@@ -39,6 +43,30 @@ Result<std::vector<Digest>> TreeUpload::missing(const std::vector<Digest>& ids) 
     missing.push_back(*digest);
   }
   return missing;
+}
+
+Status TreeUpload::find_room(const std::vector<artifact::Entry>& entries,
+                             const std::function<Result<artifact::Manifest>()>& hash) {
+  constexpr std::uint64_t min_announced_bytes = std::uint64_t{32} << 20U;
+  std::uint64_t bytes = 0;
+  for (const artifact::Entry& entry : entries) bytes += entry.disk_bytes;
+  if (bytes < min_announced_bytes ||
+      session_.level() < decltype(wire::AskChunks::upload_bytes)::added_in)
+    return success();
+  const auto disk = session_.ask_for<wire::ChunksMissing>(wire::AskChunks{});
+  if (!disk.ok()) return disk.error();
+  if (bytes <= *disk.value().free_bytes) return still_there();
+  const Result<artifact::Manifest> manifest = hash();
+  const auto absent = manifest.ok() ? artifact::missing(manifest.value(), *this) : manifest.error();
+  if (!absent.ok()) return absent.error();
+  std::set<Digest> lacking(absent.value().begin(), absent.value().end());
+  wire::AskChunks announcement;
+  for (const artifact::TreeEntry& entry : manifest.value().entries)
+    for (std::size_t index = 0; index < entry.chunks.size(); ++index)
+      if (lacking.erase(entry.chunks[index]) > 0)
+        *announcement.upload_bytes += artifact::chunk_size_at(entry.size_bytes, index);
+  const auto accepted = session_.ask_for<wire::ChunksMissing>(announcement);
+  return accepted.ok() ? still_there() : accepted.error();
 }
 
 Status TreeUpload::put(const artifact::Chunk& chunk) {

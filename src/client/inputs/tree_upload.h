@@ -30,6 +30,11 @@ class TreeUpload : public artifact::ChunkSink {
   Result<bool> has_all_of(const artifact::Manifest& manifest) override;
   Result<bool> try_to_complete() override;
   void progressed(std::uint64_t read_bytes, std::uint64_t all_bytes) override;
+  /// Call it first. If the peer's disk cannot take the chunks that it lacks, the session moves to
+  /// another peer (Code::busy), or this fails. `hash` is called only if `entries` might not fit.
+  Status find_room(const std::vector<artifact::Entry>& entries,
+                   const std::function<Result<artifact::Manifest>()>& hash);
+
   /// Puts the manifest of what was put. Code::busy also when the peer lacks chunks of it after all.
   Result<ContentId> commit(const artifact::Manifest& manifest);
 

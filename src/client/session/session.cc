@@ -496,9 +496,11 @@ bool Session::may_change_peer() const {
 /// The open requests are repeated on the new connection, as after any loss of one.
 void Session::change_peer(const wire::Answer& cluster) {
   const auto* status = std::get_if<wire::ClusterStatus>(&cluster);
-  for (std::size_t i = 0; status != nullptr && !held_refusals_.empty() && i < status->peers.size();
-       ++i) {
-    const wire::PeerSummary& peer = status->peers[i];
+  std::vector<wire::PeerSummary> peers;
+  if (status != nullptr && !held_refusals_.empty()) peers = status->peers;
+  std::ranges::stable_partition(
+      peers, [this](const wire::PeerSummary& peer) { return peer.view.name == preferred_peer_; });
+  for (const wire::PeerSummary& peer : peers) {
     Result<net::PeerAddress> address = net::parse_peer_address(peer.address);
     if (!address.ok() || peer.view.unreachable_since || *peer.is_ephemeral || peer.part.empty() ||
         peer.view.closed == disk_full_word || !tried_peers_.insert(peer.id).second)

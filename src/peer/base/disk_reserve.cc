@@ -60,4 +60,11 @@ std::optional<Error> DiskReserve::lacks_room(std::uint64_t bytes) const {
                              " free). Free some space there" + advice_};
 }
 
+std::uint64_t DiskReserve::usable_bytes() const {
+  struct statvfs status = {};
+  if (total_bytes_ == 0 || ::statvfs(folder_.c_str(), &status) != 0) return 0;
+  return std::max<std::uint64_t>(status.f_bavail * status.f_frsize, reserve_bytes_) -
+         reserve_bytes_;
+}
+
 }  // namespace gpl::peer

@@ -19,6 +19,8 @@ class DiskReserve {
   std::optional<Error> shortage();
   /// The same, were so many bytes more on it.
   std::optional<Error> lacks_room(std::uint64_t bytes) const;
+  /// The bytes beyond the reserve; 0 if that is unknown.
+  std::uint64_t usable_bytes() const;
   /// Sentences that follow the message of a shortage.
   void set_advice(std::string advice);
   /// Of the whole disk; 0 when it does not say.

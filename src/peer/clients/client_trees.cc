@@ -63,6 +63,15 @@ void ClientTrees::refuse_as_full(const OpenQuestion& question, const Error& shor
 
 void ClientTrees::ask(const OpenQuestion& question, wire::AskChunks& asked) {
   InputEviction& eviction = context_.eviction;
+  if (asked.chunks.empty()) {
+    const std::uint64_t bytes = std::min(*asked.upload_bytes, std::uint64_t{1} << 60U);
+    const auto respond = [this, question, bytes] {
+      if (const auto full = context_.disk.lacks_room(bytes)) return refuse_as_full(question, *full);
+      session_.answer(question, wire::ChunksMissing{{}, context_.disk.usable_bytes()});
+    };
+    const bool may_help = context_.disk.lacks_room(bytes) && bytes < context_.disk.total_bytes();
+    return may_help ? eviction.make_room(bytes, ticket_.guard(respond)) : respond();
+  }
   if (!eviction.is_due()) return find_missing(question, std::move(asked.chunks));
   eviction.make_room(0, ticket_.guard([this, question, chunks = std::move(asked.chunks)] {
     find_missing(question, chunks);
