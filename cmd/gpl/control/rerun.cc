@@ -23,7 +23,8 @@ Usage: gpl rerun [OPTIONS] JOB... [-- COMMAND [ARG...]]
 
 JOB is a job number, a list such as 1-3,8, a job name, 'last' (your newest job)
 or 'all' (all your jobs, including ended ones). JOB.N selects task N of an
-array. Jobs that are rerun together keep their dependencies on each other.
+array. Jobs that are rerun together keep their dependencies on each other, and read
+each other's new files.
 
 In the directory where you submitted the job, the new job gets your current
 files and secrets. In any other directory, or with --as-it-was, it gets the
@@ -75,7 +76,22 @@ void report_checkpoint(Call& call, const wire::JobSummary& old, JobId rerun) {
   }
 }
 
-/// A rerun keeps its inputs, which surprises a user who reruns a whole pipeline.
+/// Returns the reruns from which the job's rerun takes its inputs.
+jobspec::Reruns new_producers(Call& call, const wire::JobSummary& old,
+                              const jobspec::Reruns& reruns) {
+  jobspec::Reruns producers;
+  if (!old.description) return producers;
+  for (const JobInput& input : *old.description->spec.inputs)
+    if (const auto rerun = reruns.find(input.job); rerun != reruns.end() && !rerun->second.empty())
+      producers.insert(*rerun);
+  if (producers.empty()) return producers;
+  const Result<wire::ClusterStatus> cluster = client::settled_cluster(*call.session);
+  if (cluster.ok() && *cluster.value().feature_level < decltype(JobInput::layers)::added_in)
+    producers.clear();
+  return producers;
+}
+
+/// Until the cluster is upgraded, a rerun keeps its inputs.
 void warn_of_old_inputs(const Call& call, const wire::JobSummary& old,
                         const jobspec::Reruns& reruns) {
   if (!old.description || call.options.has("data")) return;
@@ -107,7 +123,8 @@ Result<JobId> submit_one_rerun(Call& call, const jobspec::Rerun& again, const Re
       std::ranges::count(again.job.description->spec.secrets, environment_secret) > 0)
     return Error{Code::unsupported,
                  "its variables are not kept. Submit it again with sbatch or srun"};
-  if (changes.empty() && !again.uses_current_files) {
+  if (changes.empty() && !again.uses_current_files && again.producers.empty() &&
+      again.continues == again.job.id) {
     const Result<JobId> job = jobspec::submit_unchanged(*call.session, again, call.voice);
     return job.ok() ? job : rejected(job.error());
   }
@@ -165,7 +182,12 @@ int rerun(Call& call) {
            again.tasks.size() <= Array::most_gaps;
          ++next)
       if (next->tasks) again.tasks.push_back(array_tasks_of(*next->tasks));
-    reruns.try_emplace(old.job.id);
+    const std::vector<JobId>& parts = reruns[old.job.id];
+    again.continues =
+        parts.empty() || call.session->level() < decltype(JobDescription::continues)::added_in
+            ? old.job.id
+            : parts.back();
+    again.producers = new_producers(call, old.job, reruns);
     const Result<JobId> job =
         after.ok() ? submit_one_rerun(call, again, changes,
                                       as_now.empty() ? call.voice : client::Voice(true))
@@ -186,7 +208,7 @@ int rerun(Call& call) {
     }
     std::copy(first, next, std::back_inserter(is_anew ? as_now : as_then));
     report_checkpoint(call, old.job, job.value());
-    warn_of_old_inputs(call, old.job, reruns);
+    if (again.producers.empty()) warn_of_old_inputs(call, old.job, reruns);
     jobspec::warn_of_dropped_dependency(*call.session, old.job, reruns, call.voice);
     reruns[old.job.id].push_back(job.value());
     made.push_back({{"job", job.value()}, {"rerun_of", old.job.id}});

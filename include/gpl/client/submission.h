@@ -91,7 +91,8 @@ class Submission {
  private:
   explicit Submission(SubmissionRequest request) : request_(std::move(request)) {}
   Status take_data(Session& session, const Voice& voice);
-  Status add_input(const ChosenJob& chosen, const DataWish& wish, const Voice& voice);
+  Status add_input(Session& session, const ChosenJob& chosen, const DataWish& wish, bool is_whole,
+                   const Voice& voice);
   Status download_data(Session& session, const wire::JobSummary& producer, const DataWish& wish);
   Status attach_long_command(Session& session);
   Status make_temp_folder();

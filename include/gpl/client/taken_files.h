@@ -22,6 +22,10 @@ struct DataWish {
   std::string job;   ///< whose result it is: "12", "last", "sweep.3"; "": it is on this machine
   std::string path;  ///< relative to that job's folder, or to the caller's
   std::string name;  ///< relative to the command's folder
+  // Set by a rerun:
+  bool has_earlier_tasks = false;  ///< includes the files of the jobs that `job` continues
+  bool is_by_task = false;
+  std::optional<TaskRange> tasks = {};  ///< `job` need not have them
   friend bool operator==(const DataWish&, const DataWish&) = default;
 };
 

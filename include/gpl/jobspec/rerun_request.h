@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "gpl/jobspec/job_request.h"
+#include "gpl/jobspec/rerun_order.h"
 
 namespace gpl::jobspec {
 
@@ -13,6 +14,9 @@ struct Rerun {
   std::vector<Dependency> after;  ///< on the jobs that are rerun with it
   bool resumes = false;
   bool uses_current_files = false;
+  Reruns producers = {};  ///< the jobs of its inputs that are rerun with it
+  JobId continues =
+      {};  ///< if it has only some of the tasks: the job, or the rerun of its other ones
 };
 
 /// Returns the job options among those of `gpl rerun`, with `command` as `rest`.

@@ -13,6 +13,7 @@
 
 #include "client/environments/editable_sources.h"
 #include "client/environments/python_files.h"
+#include "client/inputs/layer_search.h"
 #include "client/inputs/producer.h"
 #include "client/inputs/tree_upload.h"
 #include "client/inputs/unstaged_data.h"
@@ -208,7 +209,7 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
 
 /// Afterwards `request_.data` has only the data that this client uploads.
 Status Submission::take_data(Session& session, const Voice& voice) {
-  for (const DataWish& wish : std::exchange(request_.data, {})) {
+  for (DataWish& wish : std::exchange(request_.data, {})) {
     std::string& noted = request_.job.spec.data.emplace_back(wish.path + "=./" + wish.name);
     if (wish.job.empty()) {
       // A rerun must not take the path for a job's name once the file is gone.
@@ -217,6 +218,9 @@ Status Submission::take_data(Session& session, const Voice& voice) {
       if (Status added = add_data(selection_, wish.path, wish.name); !added.ok()) return added;
       continue;
     }
+    // A job's name may end with the sign too.
+    const bool is_whole = wish.job.ends_with('+') && !choose_job(session, wish.job, {}).ok();
+    if (is_whole) wish.job.pop_back();
     const Result<std::optional<ChosenJob>> chosen =
         find_producer(session, request_.job, wish, voice);
     if (!chosen.ok())
@@ -227,29 +231,31 @@ Status Submission::take_data(Session& session, const Voice& voice) {
       continue;
     }
     const wire::JobSummary& producer = chosen.value()->job;
-    noted.insert(0, selector_of({*chosen.value()}) + ":");
+    noted.insert(0, selector_of({*chosen.value()}) + (is_whole ? "+:" : ":"));
     // The client downloads what a job description cannot name as an input. The files of a job of
     // an earlier release have no hashes, so a worker cannot fetch them.
     const JobSpec& spec = request_.job.spec;
     const bool is_input = *producer.submitted_at_level >= decltype(JobSpec::inputs)::added_in &&
                           spec.staging != StagingMode::none &&
                           spec.inputs->size() < JobInput::max_count;
-    if (!is_input && (chosen.value()->tasks || find_grid(session, producer.id)))
+    if (!is_input && (is_whole || chosen.value()->tasks || find_grid(session, producer.id)))
       return Error{Code::unsupported, "--data " + wish.job + ":" + wish.path +
                                           ": a worker cannot fetch these files. Download "
                                           "them with 'gpl get', and pass the local path"};
     if (!is_input) request_.data.push_back(wish);
-    Status taken =
-        is_input ? add_input(*chosen.value(), wish, voice) : download_data(session, producer, wish);
+    Status taken = is_input ? add_input(session, *chosen.value(), wish, is_whole, voice)
+                            : download_data(session, producer, wish);
     if (!taken.ok()) return taken;
   }
+  depend_on_inputs(request_.job);
   if (Status same = check_unstaged_data(request_.job.spec, request_.data, selection_); !same.ok())
     return same;
   if (Status valid = validate(request_.job.spec); !valid.ok()) return valid;
   return check_kind(kind_of(request_.job));
 }
 
-Status Submission::add_input(const ChosenJob& chosen, const DataWish& wish, const Voice& voice) {
+Status Submission::add_input(Session& session, const ChosenJob& chosen, const DataWish& wish,
+                             bool is_whole, const Voice& voice) {
   JobDescription& job = request_.job;
   const wire::JobSummary& producer = chosen.job;
   if (chosen.tasks && is_node_id(chosen.tasks->first))
@@ -258,7 +264,12 @@ Status Submission::add_input(const ChosenJob& chosen, const DataWish& wish, cons
                  "node's files with 'gpl get' first"};
   job.spec.inputs->push_back({producer.id,
                               std::filesystem::path(wish.path).lexically_normal().string(),
-                              wish.name, chosen.tasks});
+                              wish.name, wish.tasks ? wish.tasks : chosen.tasks});
+  JobInput& input = job.spec.inputs->back();
+  input.is_whole = is_whole;
+  if (Status found = find_layers(session, input, wish.has_earlier_tasks); !found.ok())
+    return Error{found.error().code,
+                 "--data: " + name_of_job(producer.id) + ": " + found.error().message};
   if (std::ranges::find(job.after, producer.id, &Dependency::job) == job.after.end()) {
     // This is how a job resumes from the checkpoint of a failed one.
     const bool is_failed = producer.outcome && *producer.outcome != Outcome{Exited{0}};

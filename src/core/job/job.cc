@@ -114,9 +114,10 @@ Status validate(const JobDescription& job) {
     return invalid_job("after: " + std::to_string(job.after.size()) +
                        " dependencies exceed the limit of " + std::to_string(most_dependencies));
   for (const JobInput& input : *job.spec.inputs)
-    if (std::ranges::find(job.after, input.job, &Dependency::job) == job.after.end())
-      return invalid_job("data: job " + std::to_string(input.job.value) +
-                         " provides an input, but is not a dependency");
+    for (const JobId other : jobs_of(input))
+      if (std::ranges::find(job.after, other, &Dependency::job) == job.after.end())
+        return invalid_job("data: job " + std::to_string(other.value) +
+                           " provides an input, but is not a dependency");
   if ((job.spec.batch->has_value() || *job.spec.has_long_command) && job.tree.empty())
     return invalid_job("the job's files must include its script or command");
   return validate_task_dependencies(job);

@@ -68,6 +68,19 @@ Status validate_inputs(const JobSpec& spec) {
     if (const std::optional<TaskRange>& tasks = *input.tasks;
         tasks && (tasks->first > tasks->last || tasks->last.value > last_task))
       return invalid_job("data: invalid range of tasks");
+    const auto is_valid = [&](const InputLayer& layer) {
+      return lies_in_a_folder(layer.path) && lies_in_a_folder(layer.name) &&
+             is_at_or_below(layer.name, input.name) &&
+             (!layer.tasks ||
+              (layer.tasks->first <= layer.tasks->last && layer.tasks->last.value <= last_task));
+    };
+    for (const std::vector<InputLayer>* layers : {&*input.layers, &*input.omitted_layers}) {
+      if (layers->size() > InputLayer::max_count)
+        return invalid_job("data: a directory combines more than " +
+                           counted(InputLayer::max_count, "set") +
+                           " of files. Let one job copy it, and name that job");
+      if (!std::ranges::all_of(*layers, is_valid)) return invalid_job("data: invalid layer");
+    }
     for (const std::string* path : {&input.path, &input.name}) {
       if (path->size() > JobInput::max_path_bytes)
         return invalid_job("data: a path is longer than " +

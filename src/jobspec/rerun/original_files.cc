@@ -78,7 +78,8 @@ std::vector<std::string> paths_replaced_by(const JobRequest& request,
                                            const client::SubmissionRequest& additions) {
   std::vector<std::string> paths;
   paths.reserve(additions.data.size());
-  for (const client::DataWish& wish : additions.data) paths.push_back(wish.name);
+  for (const client::DataWish& wish : additions.data)
+    if (!wish.has_earlier_tasks) paths.push_back(wish.name);
   for (const std::string& text : request.options.all("worker-data"))
     paths.push_back(parse_worker_data(text).name);
   if (request.options.has("no-git"))

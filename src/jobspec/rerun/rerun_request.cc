@@ -18,6 +18,31 @@
 namespace gpl::jobspec {
 namespace {
 
+/// Turns inputs back into --data, so that the submission finds their layers again.
+void redirect_inputs(JobRequest& asked, const Rerun& rerun) {
+  JobSpec& spec = asked.job.spec;
+  std::erase_if(*spec.inputs, [&](const JobInput& input) {
+    const auto producer = rerun.producers.find(input.job);
+    const bool is_redirected = producer != rerun.producers.end();
+    if (!is_redirected && !rerun.uses_current_files) return false;
+    // A rerun of another user's job keeps its inputs, but not the options that named them.
+    const auto named = std::ranges::find(asked.data, input.name, &client::DataWish::name);
+    client::DataWish& wish = named != asked.data.end() ? *named : asked.data.emplace_back();
+    wish = {client::selector_of(input),
+            input.path,
+            input.name,
+            is_redirected || !input.layers->empty(),
+            *input.is_by_task,
+            *input.tasks};
+    if (wish.has_earlier_tasks)
+      wish.job = std::to_string((is_redirected ? producer->second.back() : input.job).value);
+    if (*input.is_whole) wish.job += '+';
+    std::erase_if(spec.data,
+                  [&](const std::string& text) { return text.ends_with("=./" + input.name); });
+    return true;
+  });
+}
+
 /// The current files include the batch script. The job's options stay as they were.
 Status take_current_script(JobRequest& asked, const client::Voice& voice) {
   const auto stored = asked.attachments.find(attempt::script_path);
@@ -54,7 +79,11 @@ Result<JobRequest> original_request(client::Session& session, const Rerun& rerun
   }
   if (const Status some = rerun.tasks.empty() ? success() : narrow_to(job, rerun.tasks); !some.ok())
     return some.error();
-  if (!rerun.uses_current_files) return asked;
+  if (!rerun.tasks.empty()) job.continues = rerun.continues;
+  if (!rerun.uses_current_files) {
+    redirect_inputs(asked, rerun);
+    return asked;
+  }
   if (needs_shared_directory(job.spec))
     if (Status found = slurm::require_shared_directory(job.spec); !found.ok()) return found.error();
   // Submission finds the rest again.
@@ -75,10 +104,7 @@ Result<JobRequest> original_request(client::Session& session, const Rerun& rerun
     if (!wish.ok()) return wish.error();
     asked.data.push_back(std::move(wish).value());
   }
-  // A rerun of another user's job keeps its inputs, but not the options that named them.
-  for (const JobInput& input : std::exchange(*job.spec.inputs, {}))
-    if (std::ranges::count(asked.data, input.name, &client::DataWish::name) == 0)
-      asked.data.push_back({client::selector_of(input), input.path, input.name});
+  redirect_inputs(asked, rerun);
   for (const std::string_view path : attempt::attachments_of(job)) {
     Result<std::string> bytes = client::fetch_attachment(session, rerun.job.id, path);
     if (!bytes.ok()) return bytes.error();

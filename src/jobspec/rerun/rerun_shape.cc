@@ -217,6 +217,8 @@ Status merge_shape(JobRequest& request, const JobDescription& old,
   if (before == nullptr) return success();
   auto& array = std::get<Array>(job.shape);
   if (!array.limit) array.limit = before->limit;
+  if (names_task_numbers(changes)) job.continues = rerun.continues;
+  if (has_any_of(changes, list_option_names)) job.continues = JobId{};
   const bool has_file = changes.has("grid-file");
   if (*before->grid && has_any_of(changes, "grid grid-file"))
     if (Status merged = merge_grid_tasks(array, without_replaced_column(old, job.spec, has_file),

@@ -132,28 +132,6 @@ std::string hint_for(const std::string& missing_path, const wire::Results& resul
          in_quotes(relative_path(results.files.front().path));
 }
 
-artifact::TreeEntry tree_entry_of(const wire::ResultFile& file, std::string path) {
-  artifact::TreeEntry entry;
-  entry.path = std::move(path);
-  if (file.is_link) {
-    entry.type = artifact::EntryType::symlink;
-    entry.link_target = (*file.stored)->content;
-    return entry;
-  }
-  entry.mode = file.mode & 0777U;
-  if (file.is_folder) {
-    entry.type = artifact::EntryType::directory;
-    return entry;
-  }
-  entry.mtime_ns = file.mtime_ns;
-  entry.size_bytes = file.size_bytes;
-  constexpr std::size_t hash_bytes = artifact::Digest::size_bytes;
-  const std::string_view hashes = (*file.stored)->content;
-  for (std::size_t at = 0; at + hash_bytes <= hashes.size(); at += hash_bytes)
-    entry.chunks.push_back(*artifact::Digest::from_bytes(hashes.substr(at, hash_bytes)));
-  return entry;
-}
-
 /// Adds the files, which are at or below `root`, with `name` in its place.
 Status add_input_files(const JobInput& input, const std::vector<const wire::ResultFile*>& found,
                        const std::string& root, const std::string& name, SelectedInput& selected) {
@@ -174,7 +152,8 @@ Status add_input_files(const JobInput& input, const std::vector<const wire::Resu
 
 /// Stages each task's files as NAME/DIRECTORY/PATH, the layout of `gpl get --into NAME`.
 Result<SelectedInput> select_grid_input(const JobInput& input, const JobRecord& producer,
-                                        const Grid& grid, const wire::Results& results) {
+                                        const Grid& grid, const wire::Results& results,
+                                        bool may_be_empty) {
   std::map<TaskId, std::vector<wire::ResultFile>> by_task;
   for (const wire::ResultFile& file : results.files)
     by_task[array_task_of(file.task)].push_back(file);
@@ -190,7 +169,7 @@ Result<SelectedInput> select_grid_input(const JobInput& input, const JobRecord& 
   // As in a directory, the missing files of any task could belong to the input.
   if (Status complete = check_complete(input, "", producer, results, all); !complete.ok())
     return complete.error();
-  if (all.empty())
+  if (all.empty() && !may_be_empty)
     return input_error(Code::invalid, input,
                        "no such output file. " + hint_for(input.path, results));
   SelectedInput selected{input.name, {}, {}};
@@ -227,17 +206,17 @@ void await_copies(wire::Results& results, const std::vector<TaskRange>& tasks) {
 }
 
 Result<SelectedInput> select_input(const JobInput& input, const JobRecord& producer,
-                                   const wire::Results& results) {
+                                   const wire::Results& results, bool may_be_empty) {
   const bool is_one_task = *input.tasks && (*input.tasks)->count() == 1;
   if (const Grid* grid = grid_of(*producer.description); grid != nullptr && !is_one_task)
-    return select_grid_input(input, producer, *grid, results);
+    return select_grid_input(input, producer, *grid, results, may_be_empty);
   const std::string root = follow_links(input.path, results.files);
   std::vector<const wire::ResultFile*> found;
   for (const wire::ResultFile& file : results.files)
     if (is_at_or_below(file.path, root)) found.push_back(&file);
   if (Status complete = check_complete(input, root, producer, results, found); !complete.ok())
     return complete.error();
-  if (found.empty())
+  if (found.empty() && !may_be_empty)
     return input_error(Code::invalid, input, "no such output file. " + hint_for(root, results));
 
   SelectedInput selected{input.name, {}, {}};
@@ -262,6 +241,28 @@ artifact::Manifest compose_tree(const artifact::Manifest& base,
   tree.entries.reserve(entries.size());
   for (auto& [path, entry] : entries) tree.entries.push_back(std::move(entry));
   return tree;
+}
+
+artifact::TreeEntry tree_entry_of(const wire::ResultFile& file, std::string path) {
+  artifact::TreeEntry entry;
+  entry.path = std::move(path);
+  if (file.is_link) {
+    entry.type = artifact::EntryType::symlink;
+    entry.link_target = (*file.stored)->content;
+    return entry;
+  }
+  entry.mode = file.mode & 0777U;
+  if (file.is_folder) {
+    entry.type = artifact::EntryType::directory;
+    return entry;
+  }
+  entry.mtime_ns = file.mtime_ns;
+  entry.size_bytes = file.size_bytes;
+  constexpr std::size_t hash_bytes = artifact::Digest::size_bytes;
+  const std::string_view hashes = (*file.stored)->content;
+  for (std::size_t at = 0; at + hash_bytes <= hashes.size(); at += hash_bytes)
+    entry.chunks.push_back(*artifact::Digest::from_bytes(hashes.substr(at, hash_bytes)));
+  return entry;
 }
 
 }  // namespace gpl::peer

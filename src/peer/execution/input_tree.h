@@ -32,7 +32,9 @@ void await_copies(wire::Results& results, const std::vector<TaskRange>& tasks);
 /// its files are gone or incomplete, or two tasks disagree about one. The message names the job and
 /// the path.
 Result<SelectedInput> select_input(const JobInput& input, const JobRecord& producer,
-                                   const wire::Results& results);
+                                   const wire::Results& results, bool may_be_empty = false);
+
+artifact::TreeEntry tree_entry_of(const wire::ResultFile& file, std::string path);
 
 /// Places the inputs in order, each replacing earlier ones at its name, and then `base` on top. The
 /// client has removed the job's own files at those names, so `base` has only entries with

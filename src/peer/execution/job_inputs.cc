@@ -22,7 +22,7 @@ void JobInputs::resolve(const JobRecord& job, InputTarget target, const ContentI
   const Key key(job.id, target, base);
   if (again) known_.erase(key);
   if (const auto known = known_.find(key); known != known_.end()) {
-    const Result<ContentId> tree = known->second;  // `done` may erase the entry
+    const Result<Resolved> tree = known->second;  // `done` may erase the entry
     return done(tree);
   }
   Pending& pending = pending_[key];
@@ -30,7 +30,7 @@ void JobInputs::resolve(const JobRecord& job, InputTarget target, const ContentI
   if (pending.resolution) return;
   pending.resolution = std::make_unique<InputResolution>(
       deps_, job, target, base, again,
-      [this, key](const Result<ContentId>& tree) { resolved(key, tree); });
+      [this, key](const Result<Resolved>& tree) { resolved(key, tree); });
 }
 
 void JobInputs::cancel(JobId job) {
@@ -38,7 +38,7 @@ void JobInputs::cancel(JobId job) {
                  pending_.lower_bound({{job.value + 1}, InputTarget::directory, ""}));
 }
 
-void JobInputs::resolved(const Key& key, const Result<ContentId>& tree) {
+void JobInputs::resolved(const Key& key, const Result<Resolved>& tree) {
   const std::vector<Done> waiters = std::move(pending_.extract(key).mapped().waiters);
   if (tree.ok() || tree.error().code == Code::invalid) known_.insert_or_assign(key, tree);
   for (const Done& waiter : waiters) waiter(tree);

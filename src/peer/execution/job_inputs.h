@@ -21,8 +21,9 @@ namespace gpl::peer {
 /// the loop's thread.
 class JobInputs {
  public:
+  using Resolved = InputResolution::Resolved;
   /// Errors as in InputResolution::Done.
-  using Done = std::function<void(const Result<ContentId>&)>;
+  using Done = std::function<void(const Result<Resolved>&)>;
 
   JobInputs(const InputResolution::Dependencies& deps, ClusterEvents& events);
 
@@ -41,11 +42,11 @@ class JobInputs {
     std::vector<Done> waiters;
   };
 
-  void resolved(const Key& key, const Result<ContentId>& tree);
+  void resolved(const Key& key, const Result<Resolved>& tree);
 
   InputResolution::Dependencies deps_;
   std::map<Key, Pending> pending_;
-  std::map<Key, Result<ContentId>> known_;  ///< trees, and errors that are permanent
+  std::map<Key, Result<Resolved>> known_;  ///< trees, and errors that are permanent
   Ticket ticket_;
 };
 

@@ -13,6 +13,7 @@
 
 #include "gpl/artifact/checkpoint_paths.h"
 #include "gpl/artifact/file_hashes.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
@@ -248,7 +249,7 @@ void ResultReader::list(JobId id, std::optional<TaskRange> tasks, const Ticket& 
       std::move(done));
 }
 
-void ResultReader::list_source(const JobRecord& job, const Ticket& guard,
+void ResultReader::list_source(const JobRecord& job, const std::string& below, const Ticket& guard,
                                std::function<void(Result<wire::Results>)> done) {
   const ContentId& id = job.description->tree;
   const bool is_kept = deps_.trees.is_pinned(id);
@@ -257,14 +258,15 @@ void ResultReader::list_source(const JobRecord& job, const Ticket& guard,
                             : Error{Code::busy, "the peer is still starting"};
   deps_.pool.ask(
       guard,
-      [&store = deps_.store, id, is_kept, absence,
+      [&store = deps_.store, id, is_kept, absence, below,
        self = deps_.local.identity.peer]() -> Result<wire::Results> {
         wire::Results listing;
         if (id.empty()) return listing;
         const Result<artifact::Manifest> tree = is_kept ? load_tree(store, id) : absence;
         if (!tree.ok()) return tree.error();
         for (const artifact::TreeEntry& entry : tree.value().entries)
-          listing.files.push_back(listed_entry(entry, self));
+          if (below.empty() || is_at_or_below(entry.path, below))
+            listing.files.push_back(listed_entry(entry, self));
         return listing;
       },
       std::move(done));

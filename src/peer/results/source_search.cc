@@ -11,8 +11,8 @@ namespace gpl::peer {
 
 SourceSearch::SourceSearch(const ResultSearch::Dependencies& dependencies,
                            const ClusterState& state, const JobRecord& job, bool queries_others,
-                           Done done)
-    : deps_(dependencies), job_(job.id), done_(std::move(done)) {
+                           std::string below, Done done)
+    : deps_(dependencies), job_(job.id), below_(std::move(below)), done_(std::move(done)) {
   for (const PeerId peer : state.peers()) {
     // A machine with the role worker could forge the files.
     if (!queries_others || peer == deps_.local.identity.peer || state.roster().is_worker(peer))
@@ -22,7 +22,7 @@ SourceSearch::SourceSearch(const ResultSearch::Dependencies& dependencies,
     else
       peer == job.submitter.peer ? candidates_.push_front(peer) : candidates_.push_back(peer);
   }
-  deps_.reader.list_source(job, ticket_, [this](Result<wire::Results> here) {
+  deps_.reader.list_source(job, below_, ticket_, [this](Result<wire::Results> here) {
     if (here.ok() || here.error().code != Code::not_found) return done_(std::move(here));
     query_next();
   });
@@ -35,6 +35,7 @@ void SourceSearch::query_next() {
   files_.clear();
   wire::AskResults request{job_, std::nullopt};
   request.source = true;
+  request.below = below_;
   request_ = deps_.far.ask(peer, request, [this, peer](Result<wire::Answer> response) {
     take(peer, std::move(response));
   });

@@ -155,13 +155,17 @@ TreePull::~TreePull() {
     site_.pool.submit([store = std::move(store_)] {}, Pool::Length::lengthy);
 }
 
-void TreePull::search(std::optional<PeerId> first) {
+void TreePull::search(std::optional<PeerId> first, const PullOrigin& origin) {
+  if (!origin.superset.empty()) known_as_ = origin.superset;
   searches_ = asks_others_ = true;
   give_up_at_ = site_.loop.now() + limits_.look;
   if (!first) return;
   std::erase(holders_, *first);  // a silent one is waited for once
   holders_.push_front(*first);
   sources_[*first].has.whole = true;
+  if (!origin.is_output) return;
+  output_holder_ = first;
+  sources_[*first].knows_tree = true;
 }
 
 void TreePull::make_plan(std::string manifest) {
@@ -212,7 +216,7 @@ void TreePull::next_holder() {
 void TreePull::fetch_manifest(std::optional<ManifestFetch>& fetch, PeerId peer,
                               ManifestFetch::Done done) {
   fetch.emplace(ManifestFetch::Dependencies{site_.loop, site_.pool, site_.far}, peer,
-                transfer_.tree, limits_.silence, std::move(done));
+                parts_.empty() ? transfer_.tree : known_as_, limits_.silence, std::move(done));
 }
 
 void TreePull::look() {
@@ -228,24 +232,27 @@ void TreePull::look() {
   }
   scheduler_.fill();
   commit_if_due();
+  if (output_holder_ && !sources_[*output_holder_].has.whole && !is_under_way()) return give_up();
   if (!is_under_way() && !is_asking && now >= give_up_at_) return give_up();
   // Of what one holder sends in a moment nobody else need hear.
-  if (!is_under_way() || marks_.find(part_absent) != std::string::npos) ask_what_they_have(now);
+  if (!is_under_way() ||
+      (known_as_ == transfer_.tree && marks_.find(part_absent) != std::string::npos))
+    ask_what_they_have(now);
 }
 
 /// Who has nothing is asked less and less often.
 void TreePull::ask_what_they_have(Moment now) {
-  for (const PeerId peer : site_.others(transfer_.tree))
+  for (const PeerId peer : site_.others(known_as_))
     if (sources_.size() < most_sources || !is_under_way()) sources_.try_emplace(peer);
   for (auto& [peer, source] : sources_) {
     if (source.has.whole || source.lied || source.asking != 0 || now < source.ask_at) continue;
     source.asked_at = now;
     source.asking = site_.far.ask(
-        peer, wire::AskParts{transfer_.tree},
+        peer, wire::AskParts{known_as_},
         [this, id = peer, &asked = source](Result<wire::Answer> said) {
           auto* has = said.ok() ? std::get_if<wire::PartsAre>(&said.value()) : nullptr;
           if (has == nullptr) return drop(id);
-          if (has->parts.size() != marks_.size()) has->parts.clear();
+          if (has->parts.size() != marks_.size() || known_as_ != transfer_.tree) has->parts.clear();
           asked.asking = 0;
           asked.has = std::move(*has);
           asked.pause =
@@ -281,7 +288,7 @@ std::optional<transfer::BundleOrder> TreePull::next_order() {
 
 /// Starts the check if the peer needs one.
 bool TreePull::may_learn_hashes(PeerId peer, Source& source) {
-  if (source.knows_tree || !site_.needs_proof || !site_.needs_proof(peer, transfer_.tree))
+  if (source.knows_tree || !site_.needs_proof || !site_.needs_proof(peer, known_as_))
     return source.knows_tree = true;
   if (!source.proof)
     fetch_manifest(source.proof, peer, [this, peer, &source](const Result<std::string>& manifest) {

@@ -27,6 +27,13 @@ struct PullLimits {
   std::size_t outstanding = transfer::FetchScheduler::max_window;  ///< requested parts
 };
 
+/// For a tree whose manifest this peer has made, and which its sources therefore do not know.
+struct PullOrigin {
+  ContentId superset = {};  ///< the holders of this tree have the missing chunks
+  /// The first peer has them in output files. The pull fails as soon as that one does.
+  bool is_output = false;
+};
+
 /// What pulls work with; it outlives them.
 struct PullSite {
   posix::Loop& loop;
@@ -60,7 +67,7 @@ class TreePull {
 
   /// Other peers are asked, `first` before all; without this it only looks whether the tree is
   /// here.
-  void search(std::optional<PeerId> first);
+  void search(std::optional<PeerId> first, const PullOrigin& origin = {});
   bool searches() const { return searches_; }
   /// As in wire::PartsAre.
   const std::string& marks() const { return marks_; }
@@ -110,6 +117,8 @@ class TreePull {
   const artifact::Digest id_;
   std::function<void(Status)> done_;
   Prng chance_;
+  ContentId known_as_ = ContentId(id_.bytes());  ///< the tree that other peers are asked about
+  std::optional<PeerId> output_holder_;
   bool searches_ = false;
   bool asks_others_ = false;  ///< for the manifest, when `holders_` are through
   std::deque<PeerId> holders_;

@@ -10,7 +10,7 @@ constexpr Duration served_lately = seconds(3);
 }  // namespace
 
 void TreePulls::bring(const ContentId& tree, std::optional<PeerId> from, std::uint64_t pin,
-                      Done done, bool only_here) {
+                      Done done, bool only_here, const PullOrigin& origin) {
   const auto id = artifact::Digest::from_bytes(tree);
   if (!id)
     return site_.loop.post([done = std::move(done), bytes = tree.size()] {
@@ -25,7 +25,7 @@ void TreePulls::bring(const ContentId& tree, std::optional<PeerId> from, std::ui
   if (!awaited.pull)
     awaited.pull = std::make_unique<TreePull>(
         site_, limits_, *id, [this, tree](Status how) { ended(tree, std::move(how)); });
-  if (!only_here) awaited.pull->search(from);
+  if (!only_here) awaited.pull->search(from, origin);
 }
 
 void TreePulls::bring_all(std::vector<ContentId> trees, std::optional<PeerId> from,

@@ -21,7 +21,7 @@ class TreePulls {
   /// no tree; Code::io: this disk. Two who ask for one tree share the work. `done` is told once,
   /// from the loop. `only_here`: no peer is asked for it.
   void bring(const ContentId& tree, std::optional<PeerId> from, std::uint64_t pin, Done done,
-             bool only_here = false);
+             bool only_here = false, const PullOrigin& origin = {});
   /// What was asked for with this pin need not be kept any more, and what is still being brought
   /// for it alone is given up, and not told.
   void release(std::uint64_t pin);

@@ -50,6 +50,7 @@ class RerunAnswer : public AnsweringWith<RerunContext> {
       // The old conditions applied to the first run. Inputs only need their jobs to have ended.
       job.after = *rerun_.after;
       job.parent = rerun_.parent;
+      if (!rerun_.tasks.empty()) job.continues = rerun_.job;
       if (job.checkpoint) {
         job.checkpoint->rerun_of = rerun_.job;
         job.checkpoint->resumes = rerun_.resumes;

@@ -4,6 +4,7 @@
 #include <type_traits>
 
 #include "gpl/core/environment_builds.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/session_edits.h"
 #include "gpl/core/worker_role.h"
 
@@ -107,17 +108,45 @@ const char* reason_for_denial(const Caller& caller) {
   return "this request is not allowed on this kind of connection";
 }
 
-bool has_input_from(const JobRecord& job, JobId producer) {
-  return std::ranges::count(*job.description->spec.inputs, producer, &JobInput::job) > 0;
+bool has_layer(const JobRecord& job, bool only_lists,
+               const std::function<bool(const InputLayer&)>& matches) {
+  return std::ranges::any_of(*job.description->spec.inputs, [&](const JobInput& input) {
+    return std::ranges::any_of(*input.layers, matches) ||
+           (only_lists && std::ranges::any_of(*input.omitted_layers, matches));
+  });
+}
+
+bool has_input_from(const JobRecord& job, JobId producer, bool only_lists) {
+  const auto& checkpoint = job.description->checkpoint;
+  return std::ranges::count(*job.description->spec.inputs, producer, &JobInput::job) > 0 ||
+         (checkpoint && *checkpoint->generation == Generation::unsaved &&
+          *checkpoint->rerun_of == producer) ||
+         has_layer(job, only_lists, [&](const InputLayer& layer) { return layer.job == producer; });
+}
+
+bool has_source_from(const JobRecord& job, JobId producer, const std::string& path,
+                     bool only_lists) {
+  return has_layer(job, only_lists, [&](const InputLayer& layer) {
+    return layer.job == producer && layer.is_source && is_at_or_below(path, layer.path);
+  });
+}
+
+bool needs_chunks(const JobRecord& job, const wire::ResultChunks& chunks) {
+  if (!*chunks.source) return has_input_from(job, chunks.job, false);
+  return !chunks.locations.empty() &&
+         std::ranges::all_of(chunks.locations, [&](const wire::ChunkLocation& location) {
+           return has_source_from(job, chunks.job, location.path, false);
+         });
 }
 
 bool is_needed_for(const ClusterState& state, const JobRecord& job, const wire::Question& request) {
   if (const auto* manifest = std::get_if<wire::FetchManifest>(&request))
     return uses_tree(job, manifest->tree);
   if (const auto* results = std::get_if<wire::AskResults>(&request))
-    return !*results->source && has_input_from(job, results->job);
+    return *results->source ? has_source_from(job, results->job, *results->below, true)
+                            : has_input_from(job, results->job, true);
   if (const auto* chunks = std::get_if<wire::FetchChunks>(&request))
-    return !*chunks->results->value().source && has_input_from(job, chunks->results->value().job);
+    return needs_chunks(job, chunks->results->value());
   if (const auto* secrets = std::get_if<wire::AskSecrets>(&request))
     return secrets->request == job.request ||
            secrets->request == source_of_secrets(state, job).request;

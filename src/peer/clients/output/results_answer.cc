@@ -137,13 +137,13 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
     has_started_ = true;
     const JobRecord* job = session().job_for(question(), request_.job, true);
     if (job == nullptr) return;
-    source_search_.emplace(context().search, *context().replicated.known_state(), *job,
-                           !session().caller().is_peer, [this](Result<wire::Results> listing) {
-                             if (!listing.ok() && listing.error().code == Code::busy)
-                               return answer(wire::Again{listing.error().message});
-                             listing.ok() ? send(std::move(listing).value())
-                                          : refuse(listing.error());
-                           });
+    source_search_.emplace(
+        context().search, *context().replicated.known_state(), *job, !session().caller().is_peer,
+        *request_.below, [this](Result<wire::Results> listing) {
+          if (!listing.ok() && listing.error().code == Code::busy)
+            return answer(wire::Again{listing.error().message});
+          listing.ok() ? send(std::move(listing).value()) : refuse(listing.error());
+        });
   }
 
   void found(Result<MergedResults> merged) {

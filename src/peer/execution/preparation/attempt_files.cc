@@ -46,11 +46,12 @@ void AttemptFiles::add_inputs(const Fence& attempt, const Bringing& bringing, bo
   const JobRecord* job = state != nullptr ? state->find_job(bringing.job) : nullptr;
   if (job == nullptr || job->has_ended()) return retries_.add(attempt);
   if (!needs_composed_tree(*job, attempt.task)) return stage(attempt, bringing, is_short);
-  const auto resolved = [this, attempt, is_short](Bringing& here, const Result<ContentId>& tree) {
+  const auto resolved = [this, attempt, is_short](Bringing& here,
+                                                  const Result<JobInputs::Resolved>& tree) {
     if (!tree.ok() && tree.error().code == Code::busy)
       return give_back(attempt, tree.error().message);
     if (!tree.ok()) return fail_to_bring(attempt, here, tree.error());
-    here.tree = tree.value();
+    here.tree = tree.value().tree;
     stage(attempt, here, is_short);
   };
   deps_.inputs.resolve(*job, InputTarget::directory, bringing.tree, bringing.failed_once,

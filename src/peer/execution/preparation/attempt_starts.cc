@@ -133,7 +133,8 @@ void AttemptStarts::start(PreparedAttempts starting, const Ready& ready) {
     starting.remark = starting.remark.value_or("") + "gpl: warning: " + deps_.local.identity.name +
                       " limits --grace to " + format_duration(*grace) + "\n";
   wire::to_keeper::Start start{std::move(starting.order), ready.secrets, followed,
-                               starting.remark.value_or(""), starting.submitter};
+                               starting.remark.value_or("") + starting.input_remark,
+                               starting.submitter};
   const ClusterState* state = deps_.replicated.known_state();
   start.may_journal_output =
       state != nullptr && state->feature_level() >= decltype(start.may_journal_output)::added_in;

@@ -27,6 +27,7 @@ struct PreparedAttempts {
   std::optional<std::string> remark = {};  ///< nothing: its Python is not found yet
   Submitter submitter = {};
   std::optional<Isolation> isolation = {};
+  std::string input_remark = {};
 };
 
 /// Hands prepared attempts to the keeper once this machine can run them. Used on the loop's thread.

@@ -135,13 +135,14 @@ void Preparation::find_inputs(const Fence& attempt, Starting& starting) {
     return find_arguments(attempt, starting);
   }
   if (job == nullptr || job->has_ended()) return retries_.add(attempt);
-  const auto resolved = [this, attempt](Starting& asked, const Result<ContentId>& tree) {
+  const auto resolved = [this, attempt](Starting& asked, const Result<JobInputs::Resolved>& tree) {
     JobDescription& description = asked.order.description;
     // An attempt that was stopped and assigned again may wait twice.
     if (asked.has_tree) return;
     if (!tree.ok()) return fail_on_input(attempt, asked, "inputs", tree.error());
     asked.has_tree = true;
-    description.tree = tree.value();
+    description.tree = tree.value().tree;
+    asked.input_remark = tree.value().remark;
     description.spec.inputs->clear();
     find_arguments(attempt, asked);
   };
@@ -159,8 +160,9 @@ void Preparation::find_arguments(const Fence& attempt, Starting& starting) {
   const ContentId tree = tree_of(*job->description, DataSet::Kind::arguments);
   if (has_inputs_for(job->description->spec, InputTarget::arguments)) {
     if (job->has_ended()) return retries_.add(attempt);
-    const auto resolved = [this, attempt](Starting& asked, const Result<ContentId>& composed) {
-      composed.ok() ? unpack_arguments(attempt, composed.value())
+    const auto resolved = [this, attempt](Starting& asked,
+                                          const Result<JobInputs::Resolved>& composed) {
+      composed.ok() ? unpack_arguments(attempt, composed.value().tree)
                     : fail_on_input(attempt, asked, "arguments", composed.error());
     };
     return deps_.inputs.resolve(*job, InputTarget::arguments, tree, starting.failed_once,
