@@ -477,6 +477,12 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
                                            words, source.asked);
         !applied.ok())
       return applied.error();
+  if (order.description.has_lines) {
+    Result<std::string> line = apply_line(order.description, array_task_of(order.fence.task),
+                                          staged_files, words, source.asked);
+    if (!line.ok()) return std::move(line).error();
+    source.line = std::move(line).value();
+  }
   for (const wire::Secret& secret : secrets)
     if (Status added = add_secret(secret, account.has_value(), source.asked); !added.ok())
       return added.error();
@@ -522,16 +528,8 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
   if (is_gang(job) && project_levels(spec) > 0)
     source.asked.push_back(
         {"_GPL_PROJECT", std::string(ancestor_of(folder, project_levels(spec)))});
-  if (job.has_lines) {
-    const Result<posix::Fd> copy = posix::open_job_directory(staged_files);
-    if (!copy.ok()) return copy.error();
-    Result<std::string> line =
-        read_line(std::string(lines_path), source.task.value, copy.value().get());
-    if (!line.ok()) return std::move(line).error();
-    words.push_back(line.value());
-    if (line.value().empty() && *spec.skips_empty_lines) words = {"/bin/sh", "-c", ":"};
-    source.line = std::move(line).value();
-  }
+  if (source.line && *job.line_use == LineUse::argument) words.push_back(*source.line);
+  if (source.line == "" && *spec.skips_empty_lines) words = {"/bin/sh", "-c", ":"};
   posix::Command command{std::move(words), job_environment(source), folder, 0, account};
   if (!*job.requirement.image && !*spec.layout) use_git_wrapper(staged_files, command);
   return command;

@@ -13,4 +13,9 @@ Status apply_grid_values(const Grid& grid, TaskId task, const std::string& stage
                          std::vector<std::string>& command,
                          std::vector<EnvironmentVariable>& variables);
 
+/// Likewise for the task's line. Returns the line.
+Result<std::string> apply_line(const JobDescription& job, TaskId task,
+                               const std::string& staged_files, std::vector<std::string>& command,
+                               std::vector<EnvironmentVariable>& variables);
+
 }  // namespace gpl::attempt

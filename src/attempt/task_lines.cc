@@ -3,9 +3,12 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <filesystem>
 #include <optional>
 
 #include "gpl/core/bytes.h"
+#include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/file.h"
@@ -45,6 +48,45 @@ Result<std::string> read_line(const std::string& path, std::uint64_t number, int
   if (!line || line->size() != to - from)
     return Error{Code::invalid, "the job's --each-line data is damaged"};
   return *std::move(line);
+}
+
+std::optional<std::string_view> line_at(std::string_view encoded, std::uint64_t number) {
+  if (encoded.size() < offset_bytes ||
+      number + 1 >= std::min<std::uint64_t>(read_u64(encoded, 0), encoded.size()) / offset_bytes)
+    return std::nullopt;
+  const std::uint64_t from = read_u64(encoded, number * offset_bytes);
+  const std::uint64_t to = read_u64(encoded, (number + 1) * offset_bytes);
+  if (from > to || to > encoded.size()) return std::nullopt;
+  return encoded.substr(from, to - from);
+}
+
+GridValues line_values(LineUse use, std::string_view line) {
+  switch (use) {
+    case LineUse::file: {
+      // A program must not take the path for an option.
+      const std::filesystem::path path = (line.starts_with('-') ? "./" : "") + std::string(line);
+      return {{"", path},
+              {"name", path.filename()},
+              {"stem", path.stem()},
+              {"dir", path.has_parent_path() ? path.parent_path() : "."}};
+    }
+    case LineUse::chunk:
+      return {{"first", std::string(line.substr(0, line.find('-')))},
+              {"last", std::string(line.substr(line.find('-') + 1))}};
+    case LineUse::argument:
+      break;
+  }
+  return {};
+}
+
+Result<std::vector<std::string>> line_command(std::vector<std::string> command, LineUse use,
+                                              std::string_view line) {
+  const GridValues values = line_values(use, line);
+  const auto is_used = [text = joined(command, " ")](const GridValue& value) {
+    return has_placeholder(text, value.name);
+  };
+  if (use == LineUse::file && std::ranges::none_of(values, is_used)) command.emplace_back("{}");
+  return task_command(std::move(command), values);
 }
 
 }  // namespace gpl::attempt

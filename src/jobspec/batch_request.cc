@@ -47,7 +47,8 @@ Result<JobRequest> request_for_script(std::span<const cli::OptionRow> table,
       translated.value();
   options.rest = flags.rest;
   // The translation depends on these, so only the script and the flags can set them.
-  options.values["no-default"].emplace_back("array,each-line,grid,grid-file,nodes,no-stage,tty");
+  options.values["no-default"].emplace_back(
+      "array,each-line,each-file,grid,grid-file,nodes,no-stage,tty");
   const Result<ProjectDefaults> defaults = ProjectDefaults::select(table, options);
   if (!defaults.ok()) return defaults.error();
   Result<JobRequest> asked = defaults.value().read_job_with(options);

@@ -147,8 +147,11 @@ Result<PlannedTasks> plan_grid_tasks(const client::SubmissionRequest& request) {
   const JobDescription& job = request.job;
   PlannedTasks plan;
   const Grid* stored = grid_of(job);
-  if (stored == nullptr) return plan;
-  Grid grid = *stored;
+  const auto lines = request.attachments.find(attempt::lines_path);
+  if (stored == nullptr &&
+      (*job.line_use == LineUse::argument || lines == request.attachments.end()))
+    return plan;
+  Grid grid = stored != nullptr ? *stored : Grid();
   if (const auto rows = request.attachments.find(attempt::grid_path);
       rows != request.attachments.end())
     if (Status loaded = client::decode_grid_rows(rows->second, grid); !loaded.ok())
@@ -157,10 +160,15 @@ Result<PlannedTasks> plan_grid_tasks(const client::SubmissionRequest& request) {
   for (const TaskId task :
        views::first_tasks(job.shape, {tasks_of(job.shape)}, views::max_listed_tasks)) {
     const GridValues values = task_values(grid, task);
-    const Result<std::vector<std::string>> command = task_command(job.spec.command, values);
+    const Result<std::vector<std::string>> command =
+        stored != nullptr
+            ? task_command(job.spec.command, values)
+            : attempt::line_command(job.spec.command, *job.line_use,
+                                    attempt::line_at(lines->second, task.value).value_or(""));
     if (!command.ok()) return command.error();
     table.rows.push_back({{std::to_string(task.value), printable(shell_words(command.value()))}});
-    plan.json.push_back(views::grid_task_json(grid, task, values));
+    plan.json.push_back(stored != nullptr ? views::grid_task_json(grid, task, values)
+                                          : Json{{"task", task.value}});
     plan.json.back()["command"] = command.value();
   }
   plan.text = client::to_text(table, std::nullopt);

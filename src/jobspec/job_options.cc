@@ -452,6 +452,28 @@ constexpr JobOption declared_options[] = {
      Requires::cluster,
      nullptr,
      {JobTrait::each_line, JobTrait::array}},
+    {{"each-file", Kind::value, "PATTERN", arrays_group,
+      "run one task per path that matches this glob, and send each task only its own. {}, {name}, "
+      "{stem} and {dir} are replaced in the command and in --out"},
+     Type::path,
+     everywhere,
+     Requires::cluster,
+     nullptr,
+     {JobTrait::each_line, JobTrait::array}},
+    {{"chunk", Kind::value, "N", arrays_group,
+      "with --array, give each task N of the numbers, from {first} to {last}"},
+     Type::integer,
+     everywhere,
+     Requires::cluster,
+     nullptr,
+     {JobTrait::each_line, JobTrait::array}},
+    {{"skip-existing", Kind::flag, "", arrays_group,
+      "skip the tasks whose --out files are already here"},
+     Type::flag,
+     everywhere,
+     Requires::cluster,
+     nullptr,
+     {JobTrait::each_line, JobTrait::array}},
     {{"grid", Kind::list, "NAME=A,B", arrays_group,
       "run one task per value, which replaces {NAME} in the command. Repeat it for all "
       "combinations. 1:10 and 0:1:0.25 are ranges. Each task's output files get their own "
@@ -541,8 +563,8 @@ constexpr JobOption declared_options[] = {
       "copy any local file or directory into the job's directory as NAME (default: its base name; "
       "repeatable). Unlike --stage, PATH can be anywhere, and 'gpl data' manages its "
       "cached copy. Write JOB[.N]:PATH to use an output file or directory of another job. This "
-      "implies "
-      "--after JOB, and the worker fetches the files",
+      "implies --after JOB, and the worker fetches the files. JOB+:PATH includes the files that "
+      "JOB did not change",
       0, "copy a file or directory into the job's directory"},
      Type::path,
      everywhere,

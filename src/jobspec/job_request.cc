@@ -36,6 +36,7 @@
 #include "jobspec/job_options.h"
 #include "jobspec/named_paths.h"
 #include "jobspec/project_settings.h"
+#include "jobspec/task_outputs.h"
 #include "jobspec/task_request.h"
 
 namespace gpl::jobspec {
@@ -346,6 +347,7 @@ Result<client::SubmissionRequest> submission_of(const JobRequest& asked,
   request.job.spec.folder = here;
   request.job.spec.umask = std::optional(own_umask());
   request.data = asked.data;
+  request.unstaged = asked.unstaged;
   request.after_names = asked.after_names;
   request.forward = asked.forward;
   request.invocation = asked.invocation;
@@ -357,7 +359,8 @@ Result<client::SubmissionRequest> submission_of(const JobRequest& asked,
   request.typed_outputs = asked.options.all("out");
   for (const OptionOrigin& each : asked.origins)
     if (each.is_default && each.option == "out") std::erase(request.typed_outputs, each.value);
-  for (std::string& pattern : request.typed_outputs) pattern = client::job_path_of(pattern);
+  for (std::string& pattern : request.typed_outputs)
+    pattern = output_pattern(client::job_path_of(pattern), *asked.job.line_use);
   if (!asked.options.has("no-git")) request.git_folder = folders.state + "/git";
   return request;
 }

@@ -26,20 +26,24 @@ constexpr OptionRule exclusive_options[] = {
     {"no-stage", "stage checkpoint same-path no-project-files"},
     {"on", "exclude label"},
     {"local", "peers on exclude label"},
-    {"nodes", "array each-line grid grid-file max-failures stdin tty"},
-    {"stdin tty", "preemptible array each-line grid grid-file"},
-    {"array", "each-line"},
-    {"grid grid-file", "array each-line grid grid-file"},
-    {"forward", "array each-line grid grid-file"},
+    {"nodes", "array each-line each-file grid grid-file max-failures stdin tty"},
+    {"stdin tty", "preemptible array each-line each-file grid grid-file"},
+    {"array", "each-line each-file"},
+    {"each-file chunk", "each-line grid grid-file"},
+    {"each-file", "chunk"},
+    {"grid grid-file", "array each-line each-file grid grid-file"},
+    {"forward", "array each-line each-file grid grid-file"},
 };
 /// The defaults on the right apply only to a job that has an option on the left.
 constexpr OptionRule dependent_options[] = {
     {"retries", "retry-on"},
+    {"array", "chunk"},
+    {"each-file chunk grid grid-file", "skip-existing"},
     {"checkpoint", "checkpoint-every"},
     {"nodes", "launcher ranks-per-node"},
     {"nodes serve", "start-timeout"},
-    {"array each-line grid grid-file", "max-failures"},
-    {"array each-line grid grid-file nodes", "output-dir"},
+    {"array each-line each-file grid grid-file", "max-failures"},
+    {"array each-line each-file grid grid-file nodes", "output-dir"},
     {"gpu-memory", "gpu-share"},
     {"gpus gpu gpu-memory gpu-model compute-capability", "gpu-idle-limit"},
 };
@@ -180,7 +184,7 @@ Status check_setting(const ProjectSetting& setting, bool is_service) {
   const std::string name = setting.name();
   if (std::ranges::any_of(dependent_options,
                           [&](const OptionRule& rule) { return is_name_in(rule.second, name); }) ||
-      is_name_in("array each-line grid grid-file", name))
+      is_name_in("array each-line each-file grid grid-file", name))
     return success();
   if (const std::string file = lock_file_in(setting.value); name == "environment" && !file.empty())
     return check_lock_location(file);

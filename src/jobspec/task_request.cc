@@ -7,7 +7,9 @@
 #include "gpl/core/out_of_memory.h"
 #include "gpl/core/text.h"
 #include "gpl/core/user_text.h"
+#include "jobspec/file_tasks.h"
 #include "jobspec/grid_request.h"
+#include "jobspec/task_outputs.h"
 
 namespace gpl::jobspec {
 namespace {
@@ -104,9 +106,7 @@ void pass_array_step(std::string_view range, JobSpec& spec) {
   spec.env.insert(spec.env.begin(), {"SLURM_ARRAY_TASK_STEP", std::string(step)});
 }
 
-}  // namespace
-
-Status read_tasks(const cli::ParsedOptions& options, JobRequest& asked, std::string& faulty) {
+Status read_other_tasks(const cli::ParsedOptions& options, JobRequest& asked, std::string& faulty) {
   pass_array_step(options.last("array"), asked.job.spec);
   if (options.has("grid") || options.has("grid-file"))
     return unless_out_of_memory([&] { return read_grid_tasks(options, asked, faulty); });
@@ -117,6 +117,24 @@ Status read_tasks(const cli::ParsedOptions& options, JobRequest& asked, std::str
   if (!array.ok()) return array.error();
   asked.job.shape = std::move(array).value();
   return success();
+}
+
+}  // namespace
+
+Status read_tasks(const cli::ParsedOptions& options, JobRequest& asked, std::string& faulty) {
+  const bool has_placeholders = options.has("each-file") || options.has("chunk");
+  if (Status read = has_placeholders ? read_file_tasks(options, asked, faulty)
+                                     : read_other_tasks(options, asked, faulty);
+      !read.ok())
+    return read;
+  for (std::string& pattern : asked.job.spec.outputs)
+    pattern = output_pattern(pattern, *asked.job.line_use);
+  if (has_placeholders || !options.has("skip-existing")) return success();
+  faulty = "skip-existing";
+  if (grid_of(asked.job) == nullptr)
+    return Error{Code::invalid, "--skip-existing requires --each-file, --chunk or a grid"};
+  std::vector<std::string> no_lines;
+  return settle_task_outputs(asked, no_lines, true);
 }
 
 }  // namespace gpl::jobspec

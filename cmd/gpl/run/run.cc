@@ -280,6 +280,17 @@ Status make_output_directory(const std::string& path, const jobspec::JobRequest&
   return posix::make_folders(path, 0777);
 }
 
+/// Reports what --skip-existing has left out. Returns the exit code if that is every task.
+std::optional<int> report_skipped(const jobspec::JobRequest& request, const client::Voice& voice) {
+  if (request.skipped_tasks > 0)
+    voice.say("skipped " + counted(request.skipped_tasks, "task") + " whose output exists" +
+              (request.skips_all_tasks ? ". There is nothing to run" : ""));
+  if (!request.skips_all_tasks) return std::nullopt;
+  return request.options.has("json")
+             ? print(to_text({{"schema", 1}, {"job", nullptr}}), exit_failed)
+             : 0;
+}
+
 int run(Call& call) {
   if (call.options.has("trust-project")) {
     if (Status saved = jobspec::trust_project(call.voice); !saved.ok())
@@ -298,6 +309,7 @@ int run(Call& call) {
   if (!around.ok()) return complain_of(around.error(), exit_failed);
   const auto& [folders, configuration, here] = around.value();
   const client::Voice voice(asked.options.has("quiet"));  // a job file may say so
+  if (const std::optional<int> code = report_skipped(asked, voice)) return *code;
   const Result<std::unique_ptr<client::Session>> found =
       client::find_cluster(cluster_choice(asked.options), folders, voice);
   if (!found.ok()) return complain_of(found.error(), exit_failed);
@@ -351,6 +363,7 @@ int submit(Call& call) {
   if (!asked.ok()) return complain_of(asked.error(), exit_failed);
   const ParsedOptions& options = asked.value().options;
   const client::Voice voice(options.has("quiet"));  // a job file may say so
+  if (const std::optional<int> code = report_skipped(asked.value(), voice)) return *code;
   const Result<jobspec::SubmittedJob> job = jobspec::submit_request(asked.value(), voice);
   if (!job.ok()) return complain_of(job.error(), exit_failed);
   if (options.has("json"))

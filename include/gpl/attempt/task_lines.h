@@ -2,11 +2,13 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include <fcntl.h>
+#include "gpl/core/grid.h"
 #include "gpl/core/result.h"
 
 /// The lines that `--each-line` gives the tasks of an array: task N gets line N, from 0 on. They
@@ -24,5 +26,14 @@ inline constexpr std::size_t most_line_bytes = std::size_t{128} * 1024 - sizeof 
 std::string encode_lines(const std::vector<std::string_view>& lines);
 /// Code::not_found when there is no such line, Code::io.
 Result<std::string> read_line(const std::string& path, std::uint64_t number, int at = AT_FDCWD);
+
+/// Returns nothing if the encoded lines have no such number.
+std::optional<std::string_view> line_at(std::string_view encoded, std::uint64_t number);
+
+/// The placeholders of --each-file or --chunk. `{}` has the empty name.
+GridValues line_values(LineUse use, std::string_view line);
+/// Fills in the placeholders. A command without any gets a file as its last argument.
+Result<std::vector<std::string>> line_command(std::vector<std::string> command, LineUse use,
+                                              std::string_view line);
 
 }  // namespace gpl::attempt

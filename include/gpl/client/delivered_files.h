@@ -1,6 +1,6 @@
 #pragma once
 
-#include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -9,11 +9,21 @@
 namespace gpl::client {
 
 /// Remembers that a job has delivered these files, which are relative to `target`. The record has
-/// room for the last two million, and is not synced: without it, files only count as the user's
-/// own.
-void record_delivered(const std::string& target, const std::vector<artifact::Entry>& files);
+/// room for the last two million, and is not synced: without it, files count as the user's own.
+void record_delivered(const std::string& target, const std::vector<artifact::Entry>& files,
+                      bool are_unfinished = false);
 
-/// Returns a test for recorded files that have not changed since. Its first call reads the record.
-std::function<bool(const artifact::Entry&)> delivered_test();
+/// The recorded files that have not changed since. The first query reads the record.
+class DeliveredFiles {
+ public:
+  bool contains(const artifact::Entry& file) { return has(file, false) || has(file, true); }
+  /// Whether it came from an array task that had not succeeded.
+  bool is_unfinished(const artifact::Entry& file) { return has(file, true) && !has(file, false); }
+
+ private:
+  bool has(const artifact::Entry& file, bool unfinished);
+
+  std::optional<std::vector<std::uint64_t>> keys_;
+};
 
 }  // namespace gpl::client

@@ -60,6 +60,7 @@ struct SubmissionRequest {
   /// A rerun with the original files: only `data`, `attachments` and `python` are uploaded.
   bool skips_directory = false;
   UploadConsent consent;
+  std::vector<std::string> unstaged;  ///< stored paths of the inputs and outputs of skipped tasks
   // Set by PreparedCalls:
   std::optional<Instant> selected_at;  ///< when the files were read
   std::uint32_t connection = 0;        ///< on which they were uploaded; it keeps them stored
@@ -106,13 +107,16 @@ class Submission {
   Status take_trees(Session* session, const Voice& voice);
   Result<Tree> take_tree(Session* session, const std::string& root,
                          const std::vector<artifact::Entry>& entries,
-                         std::vector<artifact::Note>& notes, const Voice& voice) const;
+                         std::vector<artifact::Note>& notes, const Voice& voice,
+                         const std::string& cache_suffix = {}) const;
+  Status take_directory(Session* session, std::vector<artifact::Note>& notes, const Voice& voice);
   Status name_parts(Session* session, const Tree& tree, const Voice& voice);
 
   SubmissionRequest request_;
   RequestId id_;
   artifact::Selection selection_;
   std::vector<artifact::Entry> python_files_;
+  std::vector<std::string> task_paths_;  ///< of --each-file: stored and sorted
   std::vector<std::string> staged_;
   bool notes_told_ = false;
   std::optional<attempt::TempFolder> temp_;  ///< files of earlier jobs, and attachments

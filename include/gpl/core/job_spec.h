@@ -41,8 +41,8 @@ struct InputLayer {
   std::optional<TaskRange> tasks = {};
   bool is_source = false;            ///< the job's submitted files, instead of its output files
   bool shares_task_numbers = false;  ///< with the job of the input
-  /// Reruns of the job. If there are any, only the tasks that succeeded and are in none of them
-  /// count.
+  /// Reruns of the job. If there are any, a task counts only if one resumes it, or if it succeeded
+  /// and none repeats it.
   std::vector<JobId> redone_by = {};
   friend bool operator==(const InputLayer&, const InputLayer&) = default;
 };

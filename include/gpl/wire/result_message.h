@@ -119,6 +119,7 @@ struct ResultFile {
   Hint<4, std::string> directory = {};
   /// Between peers: this is no file, but a staged path that the attempt has deleted.
   Since<5, bool> is_removed = {};
+  Hint<5, bool> is_unfinished = {};  ///< for clients: its array task has not succeeded
 
   /// Where a download puts the file, relative to its target.
   std::string local_path() const {

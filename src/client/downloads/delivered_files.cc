@@ -24,8 +24,8 @@ std::string download_records() {
 }
 
 /// A file keeps its key when it is renamed.
-std::uint64_t delivered_key(const artifact::Entry& file) {
-  std::string bytes;
+std::uint64_t delivered_key(const artifact::Entry& file, bool is_unfinished) {
+  std::string bytes = is_unfinished ? "-" : "";
   for (const std::uint64_t number :
        {file.inode, file.size_bytes, static_cast<std::uint64_t>(file.mtime_ns)})
     append_le(bytes, number, sizeof number);
@@ -47,12 +47,14 @@ std::vector<std::uint64_t> read_delivered_keys() {
 
 }  // namespace
 
-void record_delivered(const std::string& target, const std::vector<artifact::Entry>& files) {
+void record_delivered(const std::string& target, const std::vector<artifact::Entry>& files,
+                      bool are_unfinished) {
   std::string keys;
   for (const artifact::Entry& file : files)
     if (struct stat status{};
         ::lstat((target + "/" + file.path).c_str(), &status) == 0 && S_ISREG(status.st_mode))
-      append_le(keys, delivered_key(artifact::entry_of("", status)), delivered_key_bytes);
+      append_le(keys, delivered_key(artifact::entry_of("", status), are_unfinished),
+                delivered_key_bytes);
   const std::string directory = keys.empty() ? "" : download_records();
   if (directory.empty() || !posix::make_folders(directory, 0700).ok()) return;
   const std::string path = directory + "/delivered";
@@ -62,11 +64,9 @@ void record_delivered(const std::string& target, const std::vector<artifact::Ent
     (void)std::rename(path.c_str(), (path + ".old").c_str());
 }
 
-std::function<bool(const artifact::Entry&)> delivered_test() {
-  return [keys = std::optional<std::vector<std::uint64_t>>()](const artifact::Entry& file) mutable {
-    if (!keys) keys = read_delivered_keys();
-    return std::ranges::binary_search(*keys, delivered_key(file));
-  };
+bool DeliveredFiles::has(const artifact::Entry& file, bool unfinished) {
+  if (!keys_) keys_ = read_delivered_keys();
+  return std::ranges::binary_search(*keys_, delivered_key(file, unfinished));
 }
 
 }  // namespace gpl::client

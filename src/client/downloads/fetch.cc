@@ -68,6 +68,20 @@ bool is_named_like_a_log(const std::string& path) {
   return logs.matches(std::string(split_level(path).rest));
 }
 
+void note_delivery(const std::string& target, const std::vector<WantedFile>& wanted,
+                   const std::vector<artifact::Entry>& done) {
+  std::vector<artifact::Entry> finished;
+  std::vector<artifact::Entry> unfinished;
+  for (const artifact::Entry& file : done) {
+    const auto at = std::ranges::lower_bound(wanted, file.path, {}, &WantedFile::path);
+    (at != wanted.end() && at->path == file.path && *at->listed->is_unfinished ? unfinished
+                                                                               : finished)
+        .push_back(file);
+  }
+  record_delivered(target, finished);
+  record_delivered(target, unfinished, true);
+}
+
 /// Only the level of a stored path may lead upwards.
 bool has_valid_local_path(const wire::ResultFile& file) {
   const std::string path = file.local_path();
@@ -332,7 +346,7 @@ Result<artifact::Delivered> JobFiles::bring_level(const Selection& all,
       download(selection, part.target, shows_progress, sparing, record);
   if (delivered.ok()) {
     if (!is_source_ && !sparing.gate.is_private_target)
-      record_delivered(part.target, delivered.value().done);
+      note_delivery(part.target, selection.files, delivered.value().done);
     const bool needs_record =
         (is_array_ || sparing.is_provisional) && !sparing.gate.is_private_target;
     record_downloaded(selection, delivered.value(), needs_record ? &record : nullptr);

@@ -108,7 +108,7 @@ bool has_build_for(const PythonEnvironment& environment, AcceleratorKind kind) {
 
 Result<artifact::Selection> select_project(const SubmissionRequest& request, artifact::GitCopy* git,
                                            const Voice& voice) {
-  std::vector<std::string> never;
+  std::vector<std::string> never = request.unstaged;
   const auto exclude = [&](const std::string& path) {
     if (path.starts_with('/') && !path_inside(path, request.source))
       never.push_back(stored_path_at(request.source, path));

@@ -138,7 +138,8 @@ Result<artifact::Selection> select_files(
   if (levels > 0) project.emplace(source, levels, never);
   options.never = std::move(never);
   options.listing = std::move(listing);
-  options.is_exempt = delivered_test();
+  DeliveredFiles delivered;
+  options.is_exempt = [&](const artifact::Entry& file) { return delivered.contains(file); };
   options.only_always = is_home_or_root(source);
   if (options.only_always && spec.stage.empty()) {
     voice.say(

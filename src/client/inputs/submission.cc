@@ -15,6 +15,7 @@
 #include "client/environments/python_files.h"
 #include "client/inputs/layer_search.h"
 #include "client/inputs/producer.h"
+#include "client/inputs/task_files.h"
 #include "client/inputs/tree_upload.h"
 #include "client/inputs/unstaged_data.h"
 #include "client/run/placement_warnings.h"
@@ -156,6 +157,7 @@ Status upload_with_retries(Session& session, const std::function<Status()>& uplo
 
 Result<Submission> Submission::begin(Session& session, SubmissionRequest request,
                                      const Voice& voice) {
+  std::vector<std::string> task_paths = stage_task_files(request);
   if (Status chosen = choose_layout(request, &session, voice); !chosen.ok()) return chosen.error();
   JobDescription checked = request.job;
   if (!request.attachments.empty())
@@ -177,6 +179,9 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
   Result<artifact::Selection> selection = select_for_job(submission.request_, voice);
   if (!selection.ok()) return std::move(selection).error();
   submission.selection_ = std::move(selection).value();
+  if (const JobDescription& job = submission.job();
+      *job.line_use != LineUse::argument && job.spec.staging == StagingMode::copy)
+    add_shared_output_directories(submission.selection_, job.spec);
   if (Status taken = submission.take_python(); !taken.ok()) return std::move(taken).error();
   if (Status taken = submission.take_editable_sources(voice); !taken.ok())
     return std::move(taken).error();
@@ -201,6 +206,9 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
                                      submission.temp_ ? submission.temp_->path() : "", voice);
       !allowed.ok())
     return std::move(allowed).error();
+  std::vector<std::string>& stage = submission.request_.job.spec.stage;
+  stage.erase(stage.begin(), stage.begin() + std::ssize(task_paths));
+  submission.task_paths_ = std::move(task_paths);
   for (const artifact::Entry& entry : submission.selection_.entries) {
     submission.staged_.push_back(entry.path);
   }
@@ -267,6 +275,9 @@ Status Submission::add_input(Session& session, const ChosenJob& chosen, const Da
                               wish.name, wish.tasks ? wish.tasks : chosen.tasks});
   JobInput& input = job.spec.inputs->back();
   input.is_whole = is_whole;
+  input.is_by_task =
+      !*input.tasks &&
+      (wish.is_by_task || std::ranges::count(job.after, Dependency{producer.id, After::each}) > 0);
   if (Status found = find_layers(session, input, wish.has_earlier_tasks); !found.ok())
     return Error{found.error().code,
                  "--data: " + name_of_job(producer.id) + ": " + found.error().message};
@@ -410,30 +421,46 @@ Status Submission::take_trees(Session* session, const Voice& voice) {
   std::vector<artifact::Note> notes = selection_.notes;
   if (!python_files_.empty()) {
     const PythonEnvironment& own = request_.python->environment;
-    const Result<Tree> tree = take_tree(session, own.root, python_files_, notes, voice);
+    const Result<Tree> tree = take_tree(session, own.root, python_files_, notes, voice, "/");
     if (!tree.ok()) return tree.error();
     sets.push_back(
         {DataSet::Kind::python, own.root, tree.value().id, size_of(tree.value().manifest)});
   }
-  if (!selection_.entries.empty()) {
-    const Result<Tree> tree = take_tree(session, request_.source, selection_.entries, notes, voice);
-    if (!tree.ok()) return tree.error();
-    request_.job.tree = tree.value().id;
-    if (Status named = name_parts(session, tree.value(), voice); !named.ok()) return named;
-  }
+  if (!selection_.entries.empty())
+    if (Status taken = take_directory(session, notes, voice); !taken.ok()) return taken;
   if (!std::exchange(notes_told_, true)) say_notes(notes, voice);
   return success();
+}
+
+Status Submission::take_directory(Session* session, std::vector<artifact::Note>& notes,
+                                  const Voice& voice) {
+  std::vector<artifact::Entry> shared;
+  if (!task_paths_.empty()) {
+    shared = selection_.entries;
+    const std::vector<artifact::Entry> own =
+        extract_task_files(shared, task_paths_, request_.source);
+    const Result<Tree> tree = take_tree(session, request_.source, own, notes, voice, "/tasks/");
+    if (!tree.ok()) return tree.error();
+    const std::string first = placed_path(request_.source, task_paths_.front()).value_or("");
+    request_.job.requirement.data.push_back({DataSet::Kind::task_files,
+                                             std::string(ancestor_of(first, 1)), tree.value().id,
+                                             size_of(tree.value().manifest)});
+  }
+  const Result<Tree> tree = take_tree(
+      session, request_.source, task_paths_.empty() ? selection_.entries : shared, notes, voice);
+  if (!tree.ok()) return tree.error();
+  request_.job.tree = tree.value().id;
+  return name_parts(session, tree.value(), voice);
 }
 
 Result<Submission::Tree> Submission::take_tree(Session* session, const std::string& root,
                                                const std::vector<artifact::Entry>& entries,
                                                std::vector<artifact::Note>& notes,
-                                               const Voice& voice) const {
+                                               const Voice& voice,
+                                               const std::string& cache_suffix) const {
   // A run without some data must not make the cache forget them.
-  std::string cached = root;
-  if (&entries == &python_files_)
-    cached += "/";
-  else
+  std::string cached = root + cache_suffix;
+  if (cache_suffix.empty())
     for (const DataWish& wish : request_.data) cached.append(1, '\0').append(wish.path);
   artifact::StatCache cache = artifact::StatCache::load(request_.cache_folder, cached);
   std::optional<TreeUpload> upload;

@@ -21,11 +21,13 @@
 #include "client/local/local_build.h"
 #include "client/local/local_cards.h"
 #include "client/services/local_forward.h"
+#include "gpl/artifact/file_hashes.h"
 #include "gpl/artifact/materialise.h"
 #include "gpl/artifact/placed_entries.h"
 #include "gpl/artifact/write_gate.h"
 #include "gpl/attempt/device_ledger.h"
 #include "gpl/client/callers_python.h"
+#include "gpl/client/delivered_files.h"
 #include "gpl/client/left_behind.h"
 #include "gpl/client/project_layout.h"
 #include "gpl/client/python_hints.h"
@@ -350,12 +352,18 @@ void keep_output(const RunFolders::Run& run, std::vector<artifact::Entry>& kept)
 bool differs_from_source(const artifact::Entry& file, const std::string& work,
                          const std::string& source) {
   const std::string original = file.source.empty() ? source + "/" + file.path : file.source;
-  const auto was = posix::read_file_at(AT_FDCWD, original, file.size_bytes);
-  const auto is =
-      posix::read_file_at(AT_FDCWD, work + "/" + relative_path(file.path), file.size_bytes);
+  const posix::Fd before = artifact::open_own_file(AT_FDCWD, original);
+  const posix::Fd after = artifact::open_own_file(AT_FDCWD, work + "/" + relative_path(file.path));
+  bool differs = false;
+  for (std::uint64_t index = 0; !differs && index < artifact::chunk_count(file.size_bytes);
+       ++index) {
+    const auto was = artifact::read_chunk_at(before.get(), file.size_bytes, index);
+    const auto is = artifact::read_chunk_at(after.get(), file.size_bytes, index);
+    differs = was && is && was != is;
+  }
   struct stat status;
-  return was.ok() && is.ok() && was.value() != is.value() &&
-         ::stat(original.c_str(), &status) == 0 && posix::mtime_ns(status) == file.mtime_ns;
+  return differs && ::stat(original.c_str(), &status) == 0 &&
+         posix::mtime_ns(status) == file.mtime_ns;
 }
 
 /// Writes what --out names to the caller's folder, keeps every other new or changed file, and
@@ -385,10 +393,12 @@ Results settle(const RunFolders& runs, const RunFolders::Run& run, const Submiss
     Result<std::vector<artifact::Entry>> files = run.folder.files();
     if (!files.ok()) return fail(files.error());
     const auto bring = [&](const std::vector<artifact::Entry>& wanted) {
-      return artifact::deliver_through_gate(
+      Result<artifact::Delivered> delivered = artifact::deliver_through_gate(
           run.folder.files_path(), wanted, request.source, artifact::Handover::move,
           sparing_for_out(run.job, local_name(run.job), taken_at, request.follows_links,
                           spec.outputs, request.typed_outputs));
+      if (delivered.ok()) record_delivered(request.source, delivered.value().done);
+      return delivered;
     };
     const Result<std::vector<std::string>> left_out = run.folder.left_out();
     if (!left_out.ok()) return fail(left_out.error());

@@ -11,6 +11,7 @@
 #include "gpl/artifact/file_hashes.h"
 #include "gpl/artifact/materialise.h"
 #include "gpl/artifact/write_gate.h"
+#include "gpl/client/delivered_files.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/posix/file.h"
 
@@ -95,6 +96,7 @@ Result<artifact::Delivered> deliver_kept_run(const KeptRun& run,
                      : artifact::deliver_through_gate(run.files_path, intact, target,
                                                       artifact::Handover::copy, sparing, layout);
   if (!delivered.ok()) return delivered;
+  record_delivered(target, delivered.value().done);
   Result<artifact::Delivered> unpacked = deliver_checkpoint(run, to_unpack, target, sparing);
   if (!unpacked.ok()) return unpacked;
   artifact::Delivered& total = delivered.value();

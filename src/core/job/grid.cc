@@ -215,6 +215,7 @@ std::string format_values(const GridValues& values) {
 }
 
 std::string grid_variable(std::string_view name) {
+  if (name.empty()) return "GPL_TASK_FILE";
   std::string variable = "GPL_GRID_";
   for (const char c : name) {
     if (is_beyond_ascii(c))

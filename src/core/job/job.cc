@@ -40,8 +40,10 @@ Status validate_task_dependencies(const JobDescription& job) {
     if (dependency.after != After::each) continue;
     if (!std::holds_alternative<Array>(job.shape))
       return invalid_job("after: the condition :each requires --array or --each-line");
-    // A worker fetches an input only from a job that has ended.
-    if (std::ranges::count(*job.spec.inputs, dependency.job, &JobInput::job) > 0)
+    const auto needs_all_tasks = [&](const JobInput& input) {
+      return input.job == dependency.job && !*input.is_by_task;
+    };
+    if (std::ranges::any_of(*job.spec.inputs, needs_all_tasks))
       return invalid_job(
           "after: the condition :each cannot be combined with --data from the same job, which "
           "waits for all of its tasks. Use :ok instead");
@@ -99,6 +101,10 @@ Status validate(const JobDescription& job) {
       return invalid_job("gpu-idle-limit: " + valid.error().message);
   if (job.has_lines && (!is_array || job.tree.empty()))
     return invalid_job("each-line: the job must be an array and include its file of lines");
+  if (*job.line_use != LineUse::argument && !job.has_lines)
+    return invalid_job("each-file and chunk: the job must include its list of tasks");
+  if (*job.line_use != LineUse::file && !tree_of(job, DataSet::Kind::task_files).empty())
+    return invalid_job("data: files for each task require --each-file");
   for (const std::int32_t code : job.retry_on)
     if (code < 1 || code > 255)
       return invalid_job("retry-on: exit codes must be between 1 and 255, not " +

@@ -291,7 +291,8 @@ bool has_data(const PeerView& peer, const Requirement& requirement, const DataSe
 std::uint64_t lacking_bytes(const PeerView& peer, const Requirement& requirement) {
   std::uint64_t bytes = 0;
   for (const DataSet& set : requirement.data)
-    if (!has_data(peer, requirement, set)) bytes += set.size_bytes;
+    if (set.kind != DataSet::Kind::task_files && !has_data(peer, requirement, set))
+      bytes += set.size_bytes;
   return bytes;
 }
 

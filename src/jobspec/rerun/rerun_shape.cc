@@ -39,6 +39,9 @@ std::string shape_conflict(const JobDescription& old, const cli::ParsedOptions& 
   if ((has_grid && options.has("each-line")) ||
       (old.has_lines && has_any_of(options, "grid grid-file")))
     return check_kind({JobTrait::grid, JobTrait::each_line}).error().message;
+  if (has_any_of(options, "each-file chunk skip-existing") ||
+      (*old.line_use != LineUse::argument && options.has("each-line")))
+    return "a rerun keeps the files or chunks of its tasks. To choose others, use 'gpl submit'";
   const bool renumbers =
       has_any_of(options, "each-line grid-file") || (options.has("grid") && !has_grid);
   if (!rerun.tasks.empty() && (renumbers || names_task_numbers(options)))

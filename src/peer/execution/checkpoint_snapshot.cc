@@ -76,11 +76,6 @@ std::set<std::string> open_for_writing(const std::string& path,
   return open;
 }
 
-Result<artifact::Manifest> load_or_empty(const artifact::ChunkStore& store, const ContentId& tree) {
-  const auto id = artifact::Digest::from_bytes(tree);
-  return id ? store.tree(*id) : artifact::Manifest();
-}
-
 /// Takes one checkpoint.
 class CheckpointSnapshot {
  public:

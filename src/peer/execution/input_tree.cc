@@ -237,10 +237,7 @@ artifact::Manifest compose_tree(const artifact::Manifest& base,
         place_entry(entries, entry);
   }
   for (const artifact::TreeEntry& entry : base.entries) place_entry(entries, entry);
-  artifact::Manifest tree;
-  tree.entries.reserve(entries.size());
-  for (auto& [path, entry] : entries) tree.entries.push_back(std::move(entry));
-  return tree;
+  return manifest_of(std::move(entries));
 }
 
 artifact::TreeEntry tree_entry_of(const wire::ResultFile& file, std::string path) {

@@ -9,7 +9,7 @@
 namespace gpl::peer {
 
 JobInputs::JobInputs(const InputResolution::Dependencies& deps, ClusterEvents& events)
-    : deps_(deps) {
+    : deps_(deps), task_files_(deps, events) {
   events.tick.subscribe(ticket_, [this] {
     std::erase_if(known_, [this](const auto& entry) {
       return has_ended(deps_.replicated.known_state(), std::get<JobId>(entry.first));

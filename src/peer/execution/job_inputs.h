@@ -13,6 +13,7 @@
 #include "peer/base/pool.h"
 #include "peer/cluster/cluster_events.h"
 #include "peer/execution/input_resolution.h"
+#include "peer/execution/preparation/attempt_tree.h"
 
 namespace gpl::peer {
 
@@ -32,6 +33,11 @@ class JobInputs {
   /// out to be damaged.
   void resolve(const JobRecord& job, InputTarget target, const ContentId& base, bool again,
                Done done);
+  /// Starts an AttemptTree.
+  std::unique_ptr<AttemptTree> for_attempt(const JobRecord& job, const Fence& attempt,
+                                           const ContentId& base, Done done) {
+    return std::make_unique<AttemptTree>(deps_, task_files_, job, attempt, base, std::move(done));
+  }
   /// Cancels the work for the job. Its callbacks are not called.
   void cancel(JobId job);
 
@@ -45,6 +51,7 @@ class JobInputs {
   void resolved(const Key& key, const Result<Resolved>& tree);
 
   InputResolution::Dependencies deps_;
+  TaskFiles task_files_;
   std::map<Key, Pending> pending_;
   std::map<Key, Result<Resolved>> known_;  ///< trees, and errors that are permanent
   Ticket ticket_;

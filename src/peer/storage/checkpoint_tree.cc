@@ -15,6 +15,18 @@ namespace {
 
 using attempt::saved_outputs_prefix;
 
+namespace {
+
+constexpr const char* removals_directory = ".gpl/removed";
+constexpr const char* applied_changes_link = ".gpl/resumed";
+
+void place_link(EntriesByPath& entries, std::string path, std::string target) {
+  place_entry(entries,
+              {std::move(path), artifact::EntryType::symlink, 0, 0, 0, {}, std::move(target)});
+}
+
+}  // namespace
+
 }  // namespace
 
 void erase_below(EntriesByPath& entries, const std::string& path) {
@@ -65,6 +77,7 @@ Result<artifact::Manifest> with_checkpoint(const artifact::ChunkStore& store,
 }
 
 EntriesByPath saved_part_of(const artifact::Manifest& checkpoint, const CheckpointWish& wish) {
+  if (*wish.is_pattern) return entries_by_path(checkpoint);
   // If the directory is a link, its target was saved too.
   CheckpointWish target = wish;
   if (const artifact::TreeEntry* link = checkpoint.find(wish.folder);
@@ -80,6 +93,59 @@ EntriesByPath saved_part_of(const artifact::Manifest& checkpoint, const Checkpoi
         saved_output_at(entry.path) || entry.path == former_path_link)
       place_entry(part, entry);
   return part;
+}
+
+Result<artifact::Manifest> load_or_empty(const artifact::ChunkStore& store, const ContentId& tree) {
+  const auto id = artifact::Digest::from_bytes(tree);
+  return id ? store.tree(*id) : artifact::Manifest();
+}
+
+EntriesByPath entries_by_path(const artifact::Manifest& tree) {
+  EntriesByPath entries;
+  for (const artifact::TreeEntry& entry : tree.entries)
+    entries.emplace_hint(entries.end(), entry.path, entry);
+  return entries;
+}
+
+artifact::Manifest manifest_of(EntriesByPath entries) {
+  artifact::Manifest tree;
+  tree.entries.reserve(entries.size());
+  for (auto& [path, entry] : entries) tree.entries.push_back(std::move(entry));
+  return tree;
+}
+
+void add_removal(EntriesByPath& changes, const std::string& path) {
+  changes.erase(path);
+  erase_below(changes, path);
+  place_link(changes, removals_directory + ("/" + artifact::digest_of(path).hex()), path);
+}
+
+bool is_removal(const artifact::TreeEntry& entry) {
+  return is_at_or_below(entry.path, removals_directory);
+}
+
+artifact::Manifest with_changes(const artifact::Manifest& tree, const artifact::Manifest& changes,
+                                const artifact::Digest& id) {
+  EntriesByPath entries = entries_by_path(tree);
+  for (const artifact::TreeEntry& entry : changes.entries)
+    if (is_removal(entry) && entries.erase(entry.link_target) > 0)
+      erase_below(entries, entry.link_target);
+  for (const artifact::TreeEntry& entry : changes.entries)
+    if (!is_removal(entry)) place_entry(entries, entry);
+  place_link(entries, applied_changes_link, id.hex());
+  return manifest_of(std::move(entries));
+}
+
+ContentId applied_changes(const artifact::Manifest& tree) {
+  const artifact::TreeEntry* link = tree.find(applied_changes_link);
+  const auto id = link != nullptr ? artifact::Digest::from_hex(link->link_target) : std::nullopt;
+  return id ? ContentId(id->bytes()) : ContentId();
+}
+
+void forget_applied_changes(artifact::Manifest& tree) {
+  std::erase_if(tree.entries, [](const artifact::TreeEntry& entry) {
+    return is_at_or_below(entry.path, applied_changes_link);
+  });
 }
 
 }  // namespace gpl::peer

@@ -17,6 +17,10 @@ namespace gpl::peer {
 
 using EntriesByPath = std::map<std::string, artifact::TreeEntry>;
 
+/// "" is the empty tree.
+Result<artifact::Manifest> load_or_empty(const artifact::ChunkStore& store, const ContentId& tree);
+EntriesByPath entries_by_path(const artifact::Manifest& tree);
+artifact::Manifest manifest_of(EntriesByPath entries);
 void erase_below(EntriesByPath& entries, const std::string& path);
 /// Adds the entry and the directories above it, in place of anything that is in their way.
 void place_entry(EntriesByPath& entries, const artifact::TreeEntry& entry);
@@ -38,5 +42,18 @@ Result<artifact::Manifest> with_checkpoint(const artifact::ChunkStore& store,
                                            const JobDescription& job, const EntriesByPath& saved);
 /// The part of a checkpoint that does not come from its job's own tree.
 EntriesByPath saved_part_of(const artifact::Manifest& checkpoint, const CheckpointWish& wish);
+
+/// The checkpoint of a pattern has only the job's changes. A deleted path is the target of a link
+/// below .gpl/removed.
+void add_removal(EntriesByPath& changes, const std::string& path);
+bool is_removal(const artifact::TreeEntry& entry);
+/// Applies such a checkpoint. The result names it, for `applied_changes`.
+artifact::Manifest with_changes(const artifact::Manifest& tree, const artifact::Manifest& changes,
+                                const artifact::Digest& id);
+/// Returns "" if the tree has none.
+ContentId applied_changes(const artifact::Manifest& tree);
+
+/// A submitted tree must not name another job's checkpoint.
+void forget_applied_changes(artifact::Manifest& tree);
 
 }  // namespace gpl::peer

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "gpl/attempt/attempt_folder.h"
 #include "gpl/core/text.h"
 #include "peer/base/job_news.h"
 
@@ -19,6 +20,12 @@ artifact::Pin input_pin(JobId job, const ContentId& tree) {
           std::string(input_pin_prefix) + std::to_string(job.value)};
 }
 
+artifact::Pin input_pin(JobId job, const Fence& attempt, const ContentId& tree) {
+  artifact::Pin pin = input_pin(job, tree);
+  pin.owner += "-" + attempt::AttemptFolder::name_of(attempt);
+  return pin;
+}
+
 }  // namespace
 
 InputPins::InputPins(TreePins& pins, ReplicatedState& replicated, ClusterEvents& events)
@@ -29,10 +36,16 @@ InputPins::InputPins(TreePins& pins, ReplicatedState& replicated, ClusterEvents&
 Status InputPins::restore(const artifact::ChunkStore& store) {
   const Result<std::vector<artifact::Pin>> all = store.pins();
   if (!all.ok()) return all.error();
-  for (const artifact::Pin& found : all.value())
-    if (found.owner.starts_with(input_pin_prefix))
-      if (const auto job = number_in<std::uint64_t>(found.owner.substr(input_pin_prefix.size())))
-        trees_[JobId{*job}].emplace(found.id.bytes());
+  for (const artifact::Pin& found : all.value()) {
+    if (!found.owner.starts_with(input_pin_prefix)) continue;
+    const std::vector<std::string_view> parts = split(found.owner, '-');
+    const auto job = number_in<std::uint64_t>(parts[1]);
+    if (const auto attempt = attempt::AttemptFolder::fence_of(std::string(parts.back()));
+        job && attempt)
+      of_attempts_.emplace(JobId{*job}, *attempt, found.id.bytes());
+    else if (job)
+      trees_[JobId{*job}].emplace(found.id.bytes());
+  }
   return success();
 }
 
@@ -41,13 +54,30 @@ void InputPins::pin(JobId job, const ContentId& tree, std::function<void(Status)
   pins_.pin(input_pin(job, tree), std::move(done));
 }
 
+void InputPins::pin(JobId job, const Fence& attempt, const ContentId& tree,
+                    std::function<void(Status)> done) {
+  of_attempts_.emplace(job, attempt, tree);
+  pins_.pin(input_pin(job, attempt, tree), std::move(done));
+}
+
 std::set<ContentId> InputPins::pinned_for(JobId job) const {
   const auto found = trees_.find(job);
-  return found != trees_.end() ? found->second : std::set<ContentId>();
+  std::set<ContentId> trees = found != trees_.end() ? found->second : std::set<ContentId>();
+  for (const auto& [owner, attempt, tree] : of_attempts_)
+    if (owner == job) trees.insert(tree);
+  return trees;
 }
 
 /// The chunks stay in the store as a cache, for example for a rerun.
 void InputPins::unpin_ended() {
+  std::erase_if(of_attempts_, [this, state = replicated_.known_state()](const auto& entry) {
+    const auto& [job, attempt, tree] = entry;
+    if (state == nullptr || attempt.attempt >= state->next_attempt() ||
+        state->find_under_way(attempt) != nullptr)
+      return false;
+    pins_.unpin(input_pin(job, attempt, tree));
+    return true;
+  });
   std::erase_if(trees_, [this](const auto& entry) {
     if (!has_ended(replicated_.known_state(), entry.first)) return false;
     for (const ContentId& tree : entry.second) pins_.unpin(input_pin(entry.first, tree));

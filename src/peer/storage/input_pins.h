@@ -26,6 +26,9 @@ class InputPins {
   Status restore(const artifact::ChunkStore& store);
   /// Calls `done` once the tree is pinned, or cannot be.
   void pin(JobId job, const ContentId& tree, std::function<void(Status)> done);
+  /// Pins it only until that attempt's outcome is recorded.
+  void pin(JobId job, const Fence& attempt, const ContentId& tree,
+           std::function<void(Status)> done);
   std::set<ContentId> pinned_for(JobId job) const;
 
  private:
@@ -34,6 +37,7 @@ class InputPins {
   TreePins& pins_;
   ReplicatedState& replicated_;
   std::map<JobId, std::set<ContentId>> trees_;
+  std::set<std::tuple<JobId, Fence, ContentId>> of_attempts_;
   Ticket ticket_;
 };
 

@@ -355,7 +355,8 @@ class BatchTranslation {
   void settle_files() {
     BatchScript& batch = result_.batch;
     const bool is_array = result_.options.has("array") || flags_.has("array") ||
-                          flags_.has("each-line") || flags_.has("grid") || flags_.has("grid-file");
+                          flags_.has("each-line") || flags_.has("each-file") ||
+                          flags_.has("grid") || flags_.has("grid-file");
     const std::string directory = cli::expand_home(text_of("chdir").value_or("."));
     const std::filesystem::path base =
         (std::filesystem::path(here_) / directory).lexically_normal();

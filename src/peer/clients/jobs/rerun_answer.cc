@@ -34,6 +34,13 @@ class RerunAnswer : public AnsweringWith<RerunContext> {
         return refuse(
             Error{Code::unsupported,
                   "rerunning an array with --nodes needs gpl 0.4.0. Upgrade this client"});
+      if (*rerun_.description && session().level() < decltype(job.line_use)::added_in &&
+          (*job.line_use != LineUse::argument || (job.checkpoint && *job.checkpoint->is_pattern) ||
+           std::ranges::any_of(*job.spec.inputs, [](const JobInput& input) {
+             return !input.layers->empty() || *input.is_by_task;
+           })))
+        return refuse(
+            Error{Code::unsupported, "changing this job needs gpl 0.4.0. Upgrade this client"});
       if (*rerun_.description) job = **rerun_.description;
       if (!*job.spec.layout) job.spec.layout = found.begin()->second.spec.layout;
       if (const Status permitted = check_kind(kind_of(job).with({JobTrait::rerun}));

@@ -162,6 +162,10 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
     auto& far_files = session().far_files[request_.job];
     for (std::size_t i = 0; i < results.files.size(); ++i) {
       wire::ResultFile& file = results.files[i];
+      file.is_unfinished =
+          job != nullptr && std::holds_alternative<Array>(job->description->shape) &&
+          context().replicated.known_state()->outcome_of(job->id, array_task_of(file.task)) !=
+              Outcome{Exited{0}};
       // A download starts with the first holder, and this peer need not relay what it has.
       if (*file.stored)
         std::ranges::stable_partition((*file.stored)->holders, [this](PeerId peer) {

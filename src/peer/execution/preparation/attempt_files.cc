@@ -19,12 +19,16 @@ void AttemptFiles::bring(const Fence& attempt, Bringing& bringing) {
   const JobRecord* job = state != nullptr ? state->find_job(bringing.job) : nullptr;
   // This peer may just have begun; and what is of no job any more is ended soon.
   if (job == nullptr) return retries_.add(attempt);
-  bringing.tree = job->tree_of(attempt.task);
+  bringing.tree = base_tree_of(*job, attempt.task);
+  bringing.remark.clear();
+  bringing.own.reset();
   if (const auto& wish = job->description->checkpoint) bringing.checkpoint = wish->folder;
   bringing.directory = layout_of(job->description->spec).directory;
   std::vector<ContentId> trees = trees_of(*job->description);
   std::erase(trees, tree_of(*job->description, DataSet::Kind::python));
-  if (bringing.tree != job->description->tree) trees.push_back(bringing.tree);
+  std::erase(trees, tree_of(*job->description, DataSet::Kind::task_files));
+  if (job->tree_of(attempt.task) != job->description->tree)
+    trees.push_back(job->tree_of(attempt.task));
   // The next save must carry these output files on.
   if (const command::Checkpoint* saved = job->latest_save_of(attempt.task);
       saved != nullptr && *saved->has_only_outputs &&
@@ -41,21 +45,43 @@ void AttemptFiles::bring(const Fence& attempt, Bringing& bringing) {
 }
 
 /// The composed tree is known by now, unless this peer has restarted since the keeper got the job.
-void AttemptFiles::add_inputs(const Fence& attempt, const Bringing& bringing, bool is_short) {
+void AttemptFiles::add_inputs(const Fence& attempt, Bringing& bringing, bool is_short) {
   const ClusterState* state = deps_.replicated.state();
   const JobRecord* job = state != nullptr ? state->find_job(bringing.job) : nullptr;
   if (job == nullptr || job->has_ended()) return retries_.add(attempt);
-  if (!needs_composed_tree(*job, attempt.task)) return stage(attempt, bringing, is_short);
+  if (!needs_composed_tree(*job, attempt.task)) return add_own_files(attempt, bringing, is_short);
   const auto resolved = [this, attempt, is_short](Bringing& here,
                                                   const Result<JobInputs::Resolved>& tree) {
-    if (!tree.ok() && tree.error().code == Code::busy)
-      return give_back(attempt, tree.error().message);
-    if (!tree.ok()) return fail_to_bring(attempt, here, tree.error());
-    here.tree = tree.value().tree;
-    stage(attempt, here, is_short);
+    if (take_tree(attempt, here, tree)) add_own_files(attempt, here, is_short);
   };
   deps_.inputs.resolve(*job, InputTarget::directory, bringing.tree, bringing.failed_once,
                        then(bringing_, attempt, resolved));
+}
+
+void AttemptFiles::add_own_files(const Fence& attempt, Bringing& bringing, bool is_short) {
+  const JobRecord* job = deps_.replicated.state() != nullptr
+                             ? deps_.replicated.state()->find_job(bringing.job)
+                             : nullptr;
+  if (job == nullptr || job->has_ended()) return retries_.add(attempt);
+  if (!has_attempt_trees(*job->description)) return stage(attempt, bringing, is_short);
+  bringing.shared = bringing.tree;
+  const auto resolved = [this, attempt](Bringing& here, const Result<JobInputs::Resolved>& tree) {
+    if (take_tree(attempt, here, tree)) stage(attempt, here, false);
+  };
+  bringing.own =
+      deps_.inputs.for_attempt(*job, attempt, bringing.tree, then(bringing_, attempt, resolved));
+}
+
+bool AttemptFiles::take_tree(const Fence& attempt, Bringing& bringing,
+                             const Result<JobInputs::Resolved>& tree) {
+  if (!tree.ok()) {
+    tree.error().code == Code::busy ? give_back(attempt, tree.error().message)
+                                    : fail_to_bring(attempt, bringing, tree.error());
+    return false;
+  }
+  bringing.tree = tree.value().tree;
+  bringing.remark += tree.value().remark;
+  return true;
 }
 
 /// To mount an overlay takes longer than a short task: those of an array, and calls of functions,
@@ -71,7 +97,7 @@ void AttemptFiles::stage(const Fence& attempt, const Bringing& bringing, bool is
   std::optional<ContentId> base;
   if (deps_.keeper.level() >= decltype(wire::to_keeper::Staged::has_upper)::added_in &&
       !bringing.directory.empty())
-    base.emplace();
+    base = bringing.shared != bringing.tree ? bringing.shared : "";
   deps_.staging.prepare(attempt, bringing.tree, then(bringing_, attempt, staged), overlay,
                         bringing.checkpoint, is_short ? std::nullopt : deps_.data.usage(),
                         bringing.directory, std::move(base));
@@ -79,7 +105,11 @@ void AttemptFiles::stage(const Fence& attempt, const Bringing& bringing, bool is
 
 void AttemptFiles::report(const Fence& attempt, const Staging::Files& files) {
   const Bringing brought = std::move(bringing_.extract(attempt).mapped());
-  wire::to_keeper::Staged staged{attempt, {}, files.can_be_shared, files.lower};
+  wire::to_keeper::Staged staged{attempt, {}, files.can_be_shared && !brought.own, files.lower};
+  if (brought.own) {
+    staged.tree = brought.tree;
+    staged.remark = brought.remark;
+  }
   staged.has_upper = !files.lower_tree.empty();
   if (*staged.has_upper)
     deps_.pins.pin(brought.job, files.lower_tree, [&local = deps_.local](const Status& pinned) {

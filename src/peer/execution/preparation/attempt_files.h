@@ -61,10 +61,17 @@ class AttemptFiles {
     bool failed_once = false;
     std::string checkpoint = {};  ///< its folder
     std::string directory = {};   ///< of its JobLayout
+    // Only with `has_attempt_trees`:
+    std::unique_ptr<AttemptTree> own = {};
+    ContentId shared = {};  ///< the part of `tree` that other tasks have too
+    std::string remark = {};
   };
 
   void bring(const Fence& attempt, Bringing& bringing);
-  void add_inputs(const Fence& attempt, const Bringing& bringing, bool is_short);
+  void add_inputs(const Fence& attempt, Bringing& bringing, bool is_short);
+  void add_own_files(const Fence& attempt, Bringing& bringing, bool is_short);
+  /// Returns false after handling an error.
+  bool take_tree(const Fence& attempt, Bringing& bringing, const Result<JobInputs::Resolved>& tree);
   void stage(const Fence& attempt, const Bringing& bringing, bool is_short);
   void report(const Fence& attempt, const Staging::Files& files);
   void fail_to_bring(const Fence& attempt, Bringing& bringing, const Error& why);

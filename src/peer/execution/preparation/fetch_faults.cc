@@ -15,7 +15,7 @@ std::uint64_t space_for(const ClusterState* state, const Fence& attempt) {
   std::uint64_t bytes = 0;
   if (placed != nullptr)
     for (const DataSet& set : state->find_job(placed->job)->description->requirement.data)
-      bytes += 2 * set.size_bytes;
+      if (set.kind != DataSet::Kind::task_files) bytes += 2 * set.size_bytes;
   return bytes;
 }
 

@@ -49,6 +49,11 @@ void Preparation::begin(TasksOrder order) {
   const auto [entry, is_new] =
       starting_.try_emplace(first, Starting{{std::move(order.first), std::move(attempts)}});
   if (!is_new) return;
+  // No copy has this tree, so the keeper asks for the files of each attempt.
+  if (AttemptOrder& own = entry->second.order; has_attempt_trees(own.description)) {
+    own.description.tree = artifact::digest_of(attempt::AttemptFolder::name_of(first)).bytes();
+    entry->second.has_tree = true;
+  }
   const ClusterState* state = deps_.replicated.state();
   if (const JobRecord* job = state != nullptr ? state->find_job(entry->second.order.job) : nullptr)
     entry->second.submitter = job->submitter;

@@ -1,0 +1,99 @@
+#include "client/inputs/task_files.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <set>
+
+#include "gpl/artifact/path_patterns.h"
+#include "gpl/artifact/placed_entries.h"
+#include "gpl/attempt/task_lines.h"
+#include "gpl/core/job_paths.h"
+
+namespace gpl::client {
+namespace {
+
+/// The target of a link may be another task's file.
+void replace_link_by_target(artifact::Entry& link, const std::vector<artifact::Entry>& entries,
+                            const std::string& source) {
+  std::error_code broken;
+  const std::string real =
+      std::filesystem::canonical(source + "/" + relative_path(link.path), broken);
+  const std::string stored = broken ? "" : stored_path_at(source, real);
+  const auto target = std::ranges::lower_bound(entries, stored, {}, &artifact::Entry::path);
+  if (target == entries.end() || target->path != stored ||
+      target->type != artifact::EntryType::file)
+    return;
+  std::string path = std::move(link.path);
+  link = *target;
+  link.path = std::move(path);
+  if (link.source.empty()) link.source = real;
+}
+
+}  // namespace
+
+std::vector<std::string> stage_task_files(SubmissionRequest& request) {
+  JobDescription& job = request.job;
+  const auto lines = request.attachments.find(attempt::lines_path);
+  if (*job.line_use != LineUse::file || lines == request.attachments.end() ||
+      job.spec.staging == StagingMode::none)
+    return {};
+  const std::vector<TaskRange> tasks = tasks_among(job.shape, tasks_of(job.shape));
+  std::vector<std::string> paths;
+  auto range = tasks.begin();
+  for (TaskId task; const auto line = attempt::line_at(lines->second, task.value); ++task.value) {
+    if (range != tasks.end() && range->last < task) ++range;
+    if (range != tasks.end() && range->contains(task))
+      paths.emplace_back(*line);
+    else
+      request.unstaged.push_back(stored_path(*line));
+  }
+  job.spec.stage.insert(job.spec.stage.begin(), paths.begin(), paths.end());
+  for (std::string& path : paths) path = stored_path(path);
+  std::ranges::sort(paths);
+  return paths;
+}
+
+void add_shared_output_directories(artifact::Selection& selection, const JobSpec& spec) {
+  std::set<std::string> directories;
+  for (const std::string& output : spec.outputs) {
+    const artifact::PathPatterns pattern({output});
+    if (output.find('*') == output.npos || pattern.literal_paths().empty()) continue;
+    std::set<std::string> absent;
+    for (std::string path = stored_path(pattern.literal_paths().front()); lies_in_a_folder(path);
+         path.resize(ancestor_of(path, 1).size())) {
+      const auto at = std::ranges::lower_bound(selection.entries, path, {}, &artifact::Entry::path);
+      if (at == selection.entries.end() || at->path != path)
+        absent.insert(path);
+      else if (at->type != artifact::EntryType::directory)
+        absent.clear();
+    }
+    directories.merge(absent);
+  }
+  artifact::add_directories(selection.entries, directories);
+}
+
+std::vector<artifact::Entry> extract_task_files(std::vector<artifact::Entry>& entries,
+                                                const std::vector<std::string>& paths,
+                                                const std::string& source) {
+  std::set<std::string_view> parents;
+  for (const std::string& path : paths)
+    for (std::string_view above = ancestor_of(path, 1);
+         !above.empty() && parents.insert(above).second;)
+      above = ancestor_of(above, 1);
+  const auto is_of_task = [&](const artifact::Entry& entry) {
+    std::string_view path = entry.path;
+    while (!path.empty() && !std::ranges::binary_search(paths, path, std::less<>()))
+      path = ancestor_of(path, 1);
+    return !path.empty();
+  };
+  std::vector<artifact::Entry> files;
+  for (const artifact::Entry& entry : entries) {
+    if (!is_of_task(entry) && !parents.contains(entry.path)) continue;
+    if (files.emplace_back(entry).type == artifact::EntryType::symlink)
+      replace_link_by_target(files.back(), entries, source);
+  }
+  std::erase_if(entries, is_of_task);
+  return files;
+}
+
+}  // namespace gpl::client

@@ -1,0 +1,202 @@
+#include "jobspec/task_outputs.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <map>
+
+#include "gpl/artifact/path_patterns.h"
+#include "gpl/attempt/task_lines.h"
+#include "gpl/client/delivered_files.h"
+#include "gpl/core/job_paths.h"
+#include "gpl/core/text.h"
+
+namespace gpl::jobspec {
+namespace {
+
+constexpr const char* glob_characters = "*?[\\";
+
+GridValues escaped_for_glob(GridValues values) {
+  for (GridValue& value : values)
+    for (std::size_t at = value.text.size(); at-- > 0;)
+      if (std::string_view(glob_characters).find(value.text[at]) != std::string_view::npos)
+        value.text.insert(at, 1, '\\');
+  return values;
+}
+
+struct TaskOutput {
+  std::string path;  ///< relative
+  bool is_glob = false;
+};
+
+/// The patterns that name files of this task alone.
+std::vector<TaskOutput> outputs_of_task(const JobDescription& job, TaskId task,
+                                        const std::vector<std::string>& lines) {
+  std::vector<TaskOutput> outputs;
+  for (const std::string& pattern : job.spec.outputs) {
+    const bool is_glob = pattern.find_first_of(glob_characters) != pattern.npos;
+    std::string path;
+    if (const Grid* grid = grid_of(job)) {
+      path = task_directory(*grid, task) + "/" + enclosed_path(pattern);
+    } else if (output_pattern(pattern, *job.line_use) != pattern) {
+      const GridValues values = attempt::line_values(*job.line_use, lines[task.value]);
+      path = with_values(relative_path(pattern), is_glob ? escaped_for_glob(values) : values);
+    }
+    while (path.ends_with('/')) path.pop_back();
+    if (!path.empty()) outputs.push_back({std::filesystem::path(path).lexically_normal(), is_glob});
+  }
+  return outputs;
+}
+
+/// Finds the outputs that are already here.
+class ExistingOutputs {
+ public:
+  explicit ExistingOutputs(std::vector<std::string>& unstaged) : unstaged_(unstaged) {}
+
+  /// A task that runs again starts without the files that it left.
+  bool has_all(const std::vector<TaskOutput>& outputs) {
+    bool is_complete = true;
+    for (const auto& [pattern, is_glob] : outputs) {
+      files_ = 0;
+      for (const std::string& path :
+           is_glob ? expand_glob(pattern).value_or({}) : std::vector{pattern}) {
+        const std::uint64_t before = files_;
+        is_complete = is_finished(path) && is_complete;
+        if (files_ > before) unstaged_.push_back(stored_path(path));
+      }
+      is_complete = is_complete && files_ > 0;
+    }
+    return is_complete;
+  }
+
+ private:
+  bool is_finished(const std::string& path) {
+    struct stat status = {};
+    if (::lstat(path.c_str(), &status) != 0) return false;
+    if (!S_ISDIR(status.st_mode)) {
+      ++files_;
+      return !delivered_.is_unfinished(artifact::entry_of(path, status));
+    }
+    std::error_code error;
+    for (std::filesystem::directory_iterator at(path, error), end; at != end; at.increment(error))
+      if (!is_finished(at->path())) return false;
+    return !error;
+  }
+
+  std::vector<std::string>& unstaged_;
+  client::DeliveredFiles delivered_;
+  std::uint64_t files_ = 0;
+};
+
+Status keep_tasks(JobRequest& request, std::vector<std::string>& lines,
+                  std::vector<TaskRange> kept) {
+  auto& array = std::get<Array>(request.job.shape);
+  if (kept.size() > Array::most_gaps + 1) {
+    if (lines.empty() || std::ranges::count(request.job.after, After::each, &Dependency::after) > 0)
+      return Error{Code::invalid, "the remaining tasks form more than " +
+                                      counted(Array::most_gaps, "range") +
+                                      ". Select some of them with --array"};
+    if (*request.job.line_use == LineUse::file)
+      for (const std::string& line : lines) request.unstaged.push_back(stored_path(line));
+    std::vector<std::string> rest;
+    for (const TaskRange& range : kept)
+      for (TaskId task = range.first; task <= range.last; ++task.value)
+        rest.push_back(std::move(lines[task.value]));
+    lines = std::move(rest);
+    kept = {{TaskId{0}, TaskId{lines.size() - 1}}};
+    request.warnings.emplace_back(
+        "--skip-existing: the remaining tasks are scattered, so they are numbered from 0");
+  }
+  Array narrowed = array_with(std::move(kept), array.limit);
+  narrowed.grid = std::move(array.grid);
+  array = std::move(narrowed);
+  return success();
+}
+
+}  // namespace
+
+Result<std::vector<std::string>> expand_glob(const std::string& pattern) {
+  namespace fs = std::filesystem;
+  const std::size_t wildcard = pattern.find_first_of(glob_characters);
+  std::error_code error;
+  if (wildcard == pattern.npos)
+    return fs::exists(pattern, error) ? std::vector{pattern} : std::vector<std::string>();
+  const std::string start = pattern.substr(0, pattern.rfind('/', wildcard) + 1);
+  const std::string rest = pattern.substr(start.size());
+  const artifact::PathPatterns glob({rest});
+  const bool is_deep = rest.find("**") != rest.npos;
+  const bool names_hidden = ("/" + rest).find("/.") != std::string::npos;
+  std::vector<std::string> paths;
+  for (std::vector<std::string> pending = {""}; !pending.empty();) {
+    const std::string prefix = std::move(pending.back());
+    pending.pop_back();
+    const fs::path directory = fs::path(".") / start / prefix;
+    for (fs::directory_iterator at(directory, error), end; at != end; at.increment(error)) {
+      const std::string name = at->path().filename();
+      if (name.starts_with('.') && (!names_hidden || name == ".git")) continue;
+      const std::string path = prefix + name;
+      if (std::error_code gone; glob.matches(path))
+        paths.push_back(start + path);
+      else if ((is_deep ? !at->is_symlink(gone) : depth_of(path) < depth_of(rest)) &&
+               at->is_directory(gone))
+        pending.push_back(path + "/");
+    }
+    if (error && error != std::errc::no_such_file_or_directory)
+      return Error{Code::invalid,
+                   "cannot read " + in_quotes(directory.native()) + ": " + error.message()};
+  }
+  std::ranges::sort(paths);
+  return paths;
+}
+
+std::string output_pattern(const std::string& pattern, LineUse use) {
+  const GridValues values = attempt::line_values(use, "");
+  const auto has_path = [&](std::string_view text) {
+    return use == LineUse::file && (has_placeholder(text, "") || has_placeholder(text, "dir"));
+  };
+  GridValues wildcards = values;
+  for (GridValue& value : wildcards) value.text = "*";
+  std::vector<std::string> names;
+  for (const std::string_view name : split(pattern, '/')) {
+    // A path has any number of names, so only the text after it is known to be in the last one.
+    if (has_path(name)) names.emplace_back("**");
+    if (has_path(name) && name == "{dir}") continue;
+    names.push_back(with_values(has_path(name) ? name.substr(name.rfind('{')) : name, wildcards));
+  }
+  return joined(names, "/");
+}
+
+Status settle_task_outputs(JobRequest& request, std::vector<std::string>& lines,
+                           bool skips_existing) {
+  const JobDescription& job = request.job;
+  if (outputs_of_task(job, tasks_of(job.shape).first, lines).empty())
+    return skips_existing ? Error{Code::invalid,
+                                  "--skip-existing needs an --out that differs for each task, such "
+                                  "as 'out/{stem}.mp4'"}
+                          : success();
+  std::map<std::string, TaskId> writers;
+  ExistingOutputs existing(request.unstaged);
+  std::vector<TaskRange> kept;
+  for (const TaskRange& range : tasks_among(job.shape, tasks_of(job.shape)))
+    for (TaskId task = range.first; task <= range.last; ++task.value) {
+      const std::vector<TaskOutput> outputs = outputs_of_task(job, task, lines);
+      for (const TaskOutput& output : outputs)
+        if (const TaskId first = *job.line_use == LineUse::file
+                                     ? writers.try_emplace(output.path, task).first->second
+                                     : task;
+            first != task)
+          return Error{Code::invalid, in_quotes(lines[first.value]) + " and " +
+                                          in_quotes(lines[task.value]) + " would both become " +
+                                          in_quotes(output.path) + ". Use {name} or {} in --out"};
+      if (skips_existing && existing.has_all(outputs))
+        ++request.skipped_tasks;
+      else if (!kept.empty() && kept.back().last.value + 1 == task.value)
+        kept.back().last = task;
+      else
+        kept.push_back({task, task});
+    }
+  request.skips_all_tasks = kept.empty();
+  return request.skipped_tasks == 0 || kept.empty() ? success()
+                                                    : keep_tasks(request, lines, std::move(kept));
+}
+
+}  // namespace gpl::jobspec
