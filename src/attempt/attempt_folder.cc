@@ -346,21 +346,40 @@ Result<std::optional<CollectedMark>> AttemptFolder::collected() const {
   return std::optional<CollectedMark>(std::move(mark));
 }
 
-Status AttemptFolder::write_interrupted(const std::vector<std::string>& paths) const {
+Status AttemptFolder::write_interrupted(const InterruptedSave& save) const {
   posix::Record record;
-  for (const std::string& path : paths) record.add("path", path);
+  for (const std::string& path : save.logs) record.add("log", path);
+  for (const std::string& path : save.paths) record.add("path", path);
   return posix::replace_file_at(folder_.get(), "interrupted", record.encode(),
                                 posix::Durability::none);
 }
 
-Result<bool> AttemptFolder::set_aside_interrupted(const JobLayout& layout) const {
-  constexpr std::size_t max_record_bytes = std::size_t{512} << 20U;
+Status AttemptFolder::write_logs(const std::set<std::string>& paths) const {
+  posix::Record record;
+  for (const std::string& path : paths) record.add("path", path);
+  return posix::replace_file_at(folder_.get(), "logs", record.encode());
+}
+
+std::optional<std::set<std::string>> AttemptFolder::logs() const {
+  const std::optional<posix::Record> record = read_mark(folder_.get(), "logs").value_or({});
+  if (!record) return std::nullopt;
+  const std::vector<std::string> paths = record->all("path");
+  return std::set(paths.begin(), paths.end());
+}
+
+Result<InterruptedSave> AttemptFolder::interrupted() const {
   const Result<std::string> bytes =
-      posix::read_file_at(folder_.get(), "interrupted", max_record_bytes);
-  if (!bytes.ok() && bytes.error().code == Code::not_found) return false;
+      posix::read_file_at(folder_.get(), "interrupted", max_mark_bytes);
+  if (!bytes.ok() && bytes.error().code == Code::not_found) return InterruptedSave();
   const Result<posix::Record> record =
       bytes.ok() ? posix::Record::decode(bytes.value()) : bytes.error();
   if (!record.ok()) return record.error();
+  return InterruptedSave{record.value().all("path"), record.value().all("log")};
+}
+
+Status AttemptFolder::set_aside(const std::vector<std::string>& paths,
+                                const JobLayout& layout) const {
+  if (paths.empty()) return success();
   const Result<posix::Fd> work = posix::open_folder(work_path());
   if (!work.ok()) return work.error();
   const int root = work.value().get();
@@ -368,7 +387,7 @@ Result<bool> AttemptFolder::set_aside_interrupted(const JobLayout& layout) const
     ::mkdirat(at, name.c_str(), 0777);
     return posix::Fd(::openat(at, name.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
   };
-  for (std::string path : record.value().all("path")) {
+  for (std::string path : paths) {
     const std::string target = placed_path(layout.directory, interrupted_directory).value_or("") +
                                "/" + enclosed_path(path);
     std::vector<std::string_view> parts = split(target, '/');
@@ -385,7 +404,7 @@ Result<bool> AttemptFolder::set_aside_interrupted(const JobLayout& layout) const
       is_removed = posix::unlink_job_path(root, placed(), AT_REMOVEDIR);
     }
   }
-  return true;
+  return success();
 }
 
 Result<bool> AttemptFolder::collect(const artifact::StartMark& mark,

@@ -8,6 +8,7 @@
 #include "attempt/gpu_warnings.h"
 #include "attempt/isolation/isolated_files.h"
 #include "attempt/mount_view.h"
+#include "gpl/artifact/checkpoint_paths.h"
 #include "gpl/artifact/folder.h"
 #include "gpl/attempt/job_cache.h"
 #include "gpl/attempt/lent_work.h"
@@ -124,7 +125,8 @@ ProjectMount AttemptMounts::project_mount() const {
     project.target = former_path_;
   }
   if (project.target.empty()) return project;
-  if (!former_path_.empty()) project.checkpoint = relative_path(job.checkpoint->folder);
+  if (!former_path_.empty())
+    project.checkpoint = relative_path(artifact::root_of(*job.checkpoint, {}));
   project.former = former_path_;
   if (*job.requirement.image) {
     if (is_required || project.target != submitted ||

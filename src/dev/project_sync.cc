@@ -36,7 +36,7 @@ Result<artifact::Selection> select_project(const JobDescription& job, const Sync
       never.push_back(data.value().name);
   for (const WorkerData& data : worker_data_of(spec))
     if (!data.name.empty()) never.push_back(data.name);
-  if (job.checkpoint) never.push_back(job.checkpoint->folder);
+  if (job.checkpoint && !*job.checkpoint->is_pattern) never.push_back(job.checkpoint->folder);
   const std::string top(ancestor_of(spec.folder, project_levels(spec)));
   if (const auto& python = job.requirement.python;
       python && python->environment.root.starts_with(top + "/") &&

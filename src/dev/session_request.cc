@@ -49,6 +49,7 @@ void inherit_job(JobDescription& job, const client::ChosenJob& origin) {
       spec.env.insert(spec.env.begin(), whole);
   if (!job.checkpoint) return;
   job.checkpoint->rerun_of = origin.job.id;
+  job.checkpoint->generation = Generation::latest;
   job.checkpoint->resumes = status_of(origin.job).checkpoint == CheckpointState::saved;
 }
 

@@ -80,6 +80,14 @@ constexpr JobOption declared_options[] = {
         "resume",
         "continue from the job's --checkpoint, or from the newest one of the jobs that it reran",
         "continue from the job's --checkpoint"),
+    {{"generation", Kind::value, "WHICH", "Rerun:",
+      "with --resume: 'previous' takes the checkpoint before the latest one, and 'unsaved' adds "
+      "the newer files that the job's machine still has"},
+     Type::text,
+     in_rerun,
+     Requires::nothing},
+    rerun_flag("append",
+               "add the arguments after -- to the job's command, instead of replacing it"),
     rerun_flag("as-it-was", "use the original files and Python environment",
                "use the original files and environment"),
     rerun_flag("everyone", cli::everyone_row.help),
@@ -582,14 +590,16 @@ constexpr JobOption declared_options[] = {
      }},
     {{"checkpoint", Kind::value, "DIR", files_group,
       "back up the job's directory DIR to a second machine, and restore it when the job is "
-      "retried or restarted"},
+      "retried or restarted. With . or a glob, back up the matching files that the job has "
+      "changed"},
      Type::text,
      everywhere | for_queue,
      Requires::cluster,
      [](Text text, JobRequest& to) {
        const std::string path = plain_path(client::job_path_of(text));
-       return assign(split_level(path).rest.empty() ? text : path,
-                     to.job.checkpoint.emplace().folder);
+       CheckpointWish& wish = to.job.checkpoint.emplace();
+       wish.is_pattern = path == "." || path.find_first_of("*?") != path.npos;
+       return assign(split_level(path).rest.empty() ? text : path, wish.folder);
      },
      {JobTrait::checkpoint}},
     {{"checkpoint-every", Kind::value, "DUR", files_group,

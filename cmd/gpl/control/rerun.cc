@@ -64,9 +64,16 @@ void report_checkpoint(Call& call, const wire::JobSummary& old, JobId rerun) {
     const auto job =
         client::choose_job(*call.session, std::to_string(rerun.value), {.details = true});
     if (!job.ok()) return;
+    const auto& made = job.value().job.description;
+    const Generation generation =
+        made && made->checkpoint ? *made->checkpoint->generation : Generation::latest;
+    if (generation == Generation::unsaved)
+      return call.voice.say(name_of_job(rerun) + " resumes from the files that " +
+                            name_of_job(old.id) + " left on its machine");
     call.voice.say(status_of(job.value().job).checkpoint == CheckpointState::saved
-                       ? name_of_job(rerun) + " resumes from the newest checkpoint (" +
-                             job.value().job.checkpoint + ")"
+                       ? name_of_job(rerun) + " resumes from the " +
+                             (generation == Generation::previous ? "previous" : "newest") +
+                             " checkpoint (" + job.value().job.checkpoint + ")"
                        : name_of_job(old.id) + " saved no checkpoint, so " + name_of_job(rerun) +
                              " starts from the beginning");
   } else if (status_of(old).checkpoint == CheckpointState::saved && !call.options.has("data")) {
@@ -124,7 +131,7 @@ Result<JobId> submit_one_rerun(Call& call, const jobspec::Rerun& again, const Re
     return Error{Code::unsupported,
                  "its variables are not kept. Submit it again with sbatch or srun"};
   if (changes.empty() && !again.uses_current_files && again.producers.empty() &&
-      again.continues == again.job.id) {
+      again.generation == Generation::latest && again.continues == again.job.id) {
     const Result<JobId> job = jobspec::submit_unchanged(*call.session, again, call.voice);
     return job.ok() ? job : rejected(job.error());
   }
@@ -135,15 +142,39 @@ Result<JobId> submit_one_rerun(Call& call, const jobspec::Rerun& again, const Re
   Result<jobspec::JobRequest> request = jobspec::original_request(*call.session, again);
   if (!request.ok()) return rejected(request.error());
   if (voice.is_quiet()) request.value().options.values["quiet"];
+  ParsedOptions options = changes.options;
+  if (const JobSpec& spec = again.job.description->spec; call.options.has("append")) {
+    if (*spec.has_long_command)
+      return Error{Code::invalid, "its command is too long for --append. Give the whole command"};
+    options.rest.insert(options.rest.begin(), spec.command.begin(), spec.command.end());
+  }
   if (!changes.empty())
-    request = jobspec::apply_changes(std::move(request).value(), changes.options, again);
+    request = jobspec::apply_changes(std::move(request).value(), options, again);
   if (!request.ok()) return Error{Code::invalid, request.error().message};
   const Result<JobId> job = jobspec::submit_rerun(*call.session, std::move(request).value(), again,
                                                   changes.around, voice);
   return job.ok() ? job : rejected(job.error());
 }
 
+Result<Generation> read_generation(const ParsedOptions& options) {
+  if (!options.has("generation")) return Generation::latest;
+  if (!options.has("resume")) return Error{Code::invalid, "--generation requires --resume"};
+  const std::string which = options.last("generation");
+  if (which == "latest") return Generation::latest;
+  if (which == "previous") return Generation::previous;
+  if (which == "unsaved") return Generation::unsaved;
+  return Error{Code::invalid,
+               "--generation: expected latest, previous or unsaved, not " + in_quotes(which)};
+}
+
 int rerun(Call& call) {
+  const Result<Generation> generation = read_generation(call.options);
+  if (!generation.ok()) return usage_error("rerun", generation.error().message);
+  if (call.options.has("append") && call.command.empty())
+    return usage_error("rerun", "--append needs arguments after --");
+  if (!call.options.has("append") && !call.command.empty() && call.command.front().starts_with('-'))
+    call.voice.complain("warning: " + in_quotes(call.command.front()) +
+                        " replaces the whole command. To add arguments, pass --append");
   const jobspec::RerunFilter filter{call.options.has("failed"), call.options.has("missing")};
   if (filter.failed || filter.missing) {
     auto selected = jobspec::select_for_rerun(*call.session, call.jobs, filter, call.voice);
@@ -159,8 +190,11 @@ int rerun(Call& call) {
   if (!around.ok()) return complain_of(around.error(), exit_failed);
   const RerunChanges changes{jobspec::job_changes(call.options, call.command), around.value()};
   for (const auto& [job, tasks] : call.jobs)
-    if (call.options.has("resume") && job.description && !job.description->checkpoint)
-      return usage_error("rerun", name_of_job(job.id) + " has no --checkpoint. Omit --resume");
+    if (call.options.has("resume") && job.description && !job.description->checkpoint &&
+        (!call.options.has("checkpoint") || generation.value() == Generation::previous))
+      return usage_error("rerun", name_of_job(job.id) +
+                                      " has no --checkpoint. Omit --resume, or name the files to "
+                                      "continue from with --checkpoint");
   std::vector<client::ChosenJob> as_now;
   std::vector<client::ChosenJob> as_then;
   jobspec::Reruns reruns;
@@ -177,7 +211,8 @@ int rerun(Call& call) {
                          {},
                          after.ok() ? after.value() : std::vector<Dependency>(),
                          call.options.has("resume"),
-                         is_anew};
+                         is_anew,
+                         generation.value()};
     for (; next != call.jobs.end() && next->job.id == old.job.id &&
            again.tasks.size() <= Array::most_gaps;
          ++next)

@@ -316,7 +316,7 @@ std::vector<ListedJob> list_files(client::Session& session, std::span<const clie
   };
   std::vector<wire::Question> requests;
   for (const client::ChosenJob& chosen : jobs) {
-    requests.emplace_back(client::results_so_far(chosen));
+    requests.emplace_back(client::results_so_far(chosen, getting.patterns()));
     requests.emplace_back(details_of(chosen.job.id));
   }
   session.prefetch(requests);
@@ -324,7 +324,8 @@ std::vector<ListedJob> list_files(client::Session& session, std::span<const clie
   all.reserve(jobs.size());
   for (const client::ChosenJob& chosen : jobs) {
     ListedJob& listed = all.emplace_back(ListedJob{
-        chosen, client::JobFiles::ask(session, client::results_so_far(chosen), chosen.tasks)});
+        chosen, client::JobFiles::ask(session, client::results_so_far(chosen, getting.patterns()),
+                                      chosen.tasks)});
     if (!listed.files.ok()) continue;
     client::JobFiles& files = listed.files.value();
     if (getting.is_per_task()) files.separate_tasks();

@@ -77,7 +77,7 @@ Result<FileListing> listing_of_job(Call& call, const client::ChosenJob& chosen,
     return listing;
   }
   const auto files =
-      client::JobFiles::ask(*call.session, client::results_so_far(chosen), chosen.tasks);
+      client::JobFiles::ask(*call.session, client::results_so_far(chosen, paths), chosen.tasks);
   if (!files.ok()) return files.error();
   listing.files = files.value().listed();
   listing.has_tasks =

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -31,6 +32,12 @@ struct StagedMark {
   std::optional<ContentId> tree;        ///< nothing when a power loss has taken the file's content
   std::int64_t changed_ns = 0;          ///< when it was, by the file system's clock (st_ctime)
   std::vector<std::string> upper = {};  ///< the stored paths in `work`, if that is an upper layer
+};
+
+/// The stored paths that a job was writing when it was killed: the file `interrupted`.
+struct InterruptedSave {
+  std::vector<std::string> paths;
+  std::vector<std::string> logs = {};  ///< presumed to be no part of the save
 };
 
 /// That all that an attempt made lies in `files`: the file `collected`.
@@ -88,7 +95,9 @@ class AttemptFolder {
   static constexpr std::string_view staged_prefix = ".staged-";
   static constexpr const char* overlay_name = "overlay";
   static constexpr const char* synced_name = "synced";
-  /// In the job's directory. See `set_aside_interrupted`.
+  /// Exists while the checkpoint directory may hold the torn save of a process that has died.
+  static constexpr const char* doubt_name = "doubt";
+  /// In the job's directory. See `set_aside`.
   static constexpr const char* interrupted_directory = "gpl-interrupted";
 
   /// A new one with an empty `work`, mode 0700, locked. Code::busy when something is there.
@@ -142,10 +151,15 @@ class AttemptFolder {
   Result<std::optional<CollectedMark>> collected() const;
 
   /// Does not sync: the keeper does that before it records the outcome.
-  Status write_interrupted(const std::vector<std::string>& paths) const;
-  /// Moves those files below `interrupted_directory`, where they remain output files, and removes
-  /// the directories that this leaves empty. It may be repeated. Returns whether there are any.
-  Result<bool> set_aside_interrupted(const JobLayout& layout = {}) const;
+  Status write_interrupted(const InterruptedSave& save) const;
+  Result<InterruptedSave> interrupted() const;
+  /// Moves files below `interrupted_directory`, where they remain output files, and removes the
+  /// directories that this leaves empty. It may be repeated.
+  Status set_aside(const std::vector<std::string>& paths, const JobLayout& layout) const;
+  /// Records the files that had only grown at the attempt's latest checkpoint.
+  Status write_logs(const std::set<std::string>& paths) const;
+  /// Returns nothing before the first checkpoint.
+  std::optional<std::set<std::string>> logs() const;
 
   /// Moves what is new or changed in `work` since the mark to `files`; what cannot be moved is an
   /// error, and stays. `work` may have gone: then it was moved before. True when `work` is again as

@@ -26,7 +26,8 @@ class DownloadRecord;
 Status send_reports(Session& session, std::vector<wire::ForgetFiles> reports);
 
 /// The request for the files that a job has now, even if it has not ended.
-wire::AskResults results_so_far(const ChosenJob& chosen);
+wire::AskResults results_so_far(const ChosenJob& chosen,
+                                const std::vector<std::string>& patterns = {});
 
 /// The output files or the source of a job, as its cluster lists them. The session must outlive the
 /// object.

@@ -14,6 +14,8 @@ struct Rerun {
   std::vector<Dependency> after;  ///< on the jobs that are rerun with it
   bool resumes = false;
   bool uses_current_files = false;
+  Generation generation = Generation::latest;
+
   Reruns producers = {};  ///< the jobs of its inputs that are rerun with it
   JobId continues =
       {};  ///< if it has only some of the tasks: the job, or the rerun of its other ones

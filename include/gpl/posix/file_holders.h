@@ -19,7 +19,8 @@ std::optional<bool> is_open_for_writing(int at, const std::string& path);
 
 /// Returns a descriptor that becomes readable when the process has exited. It need not be a child.
 Fd watch_exit(pid_t process);
-/// Whether SIGKILL has ended the process of a `watch_exit`. Always false before Linux 6.15.
-bool has_died_of_sigkill(int exit_descriptor);
+/// Whether SIGKILL has ended the process of a `watch_exit`. Returns nothing before it is reaped,
+/// after another signal, and always before Linux 6.15.
+std::optional<bool> has_died_of_sigkill(int exit_descriptor);
 
 }  // namespace gpl::posix

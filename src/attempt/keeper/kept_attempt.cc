@@ -148,12 +148,8 @@ void KeptAttempt::prepare_output(const posix::Pipe& out, const posix::Pipe& err)
   if (site().write_signals != nullptr && !job.spec.calls && !job.spec.terminal && !is_gang(job))
     write_order_.emplace(*site().write_signals, out, err);
   if (!job.checkpoint || save_watch_) return;
-  // The watch starts in the directory from which the checkpoint's path no longer climbs.
-  const auto [level, rest] = split_level(job.checkpoint->folder);
-  const std::string start(ancestor_of(layout_of(job.spec).directory, level));
-  save_watch_ = std::make_unique<SaveWatch>(
-      site(), mounts().visible_work_path() + (start.empty() ? "" : "/" + start),
-      CheckpointWish{std::string(rest), job.checkpoint->every}, mounts().space());
+  save_watch_ = std::make_unique<SaveWatch>(site(), folder(), mounts().visible_work_path(), job,
+                                            mounts().space());
 }
 
 void KeptAttempt::take_output(posix::Pipe out, posix::Pipe err) {
@@ -348,26 +344,38 @@ bool KeptAttempt::output_reports_sigkill() {
 void KeptAttempt::record_unfinished_save() {
   const std::unique_ptr<SaveWatch> watch = std::move(save_watch_);
   std::optional<Interruption> cause = interruption();
-  if (!cause && std::holds_alternative<Exited>(outcome()) && exit_status(outcome()) != 0 &&
-      (watch->has_seen_kill() || output_reports_sigkill()))
-    cause = {Interruption::Kind::killed, site().loop.now(), {}};
+  const bool has_failed =
+      !cause && std::holds_alternative<Exited>(outcome()) && exit_status(outcome()) != 0;
+  const bool is_reported = has_failed && (watch->has_seen_oom_kill() || output_reports_sigkill());
+  const std::optional<Moment> killed_at = watch->killed_at(pid(), is_reported);
+  // A launcher can outlive the writer by any time, and may then have to be stopped itself.
+  if (cause ? killed_at && *killed_at < cause->stopping_since.value_or(cause->at)
+            : is_reported || (has_failed && killed_at))
+    cause = {Interruption::Kind::killed,
+             killed_at.value_or(site().loop.now()),
+             {},
+             cause ? cause->requeued_at : std::nullopt};
   if (!cause || (std::holds_alternative<Lost>(outcome()) && !is_given_up_)) return;
-  std::vector<std::string> paths = watch->unfinished_files(*cause);
-  for (std::string& path : paths)
-    path = stored_path(split_level(order().description.checkpoint->folder).level, path);
-  if (paths.empty()) return;
-  Status recorded = folder().write_interrupted(paths);
+  const InterruptedSave save = watch->unfinished_files(*cause);
+  const std::vector<std::string>& paths = save.paths;
+  if (paths.empty() && save.logs.empty()) return;
+  Status recorded = folder().write_interrupted(save);
   if (!recorded.ok() && site().wants_last_room) {
     site().wants_last_room();
-    recorded = folder().write_interrupted(paths);
+    recorded = folder().write_interrupted(save);
   }
   if (!recorded.ok()) note(recorded.error().message);
+  if (paths.empty()) return;
+  const std::string effect =
+      *order().description.checkpoint->is_pattern
+          ? ". Unless it was only appending, its changes since the last checkpoint "
+            "(--checkpoint-every) are left out"
+          : std::string(". That save is left out of the checkpoint, and moved to ") +
+                AttemptFolder::interrupted_directory + "/, except for files that have only grown";
   tell_user("the job was killed while it may have been saving " +
             printable(relative_path(paths.front())) +
-            (paths.size() > 1 ? " and " + counted(paths.size() - 1, "other file") : "") +
-            ". That save is left out of the checkpoint, and moved to " +
-            AttemptFolder::interrupted_directory +
-            "/. Save under a temporary name and rename, or exit within --grace");
+            (paths.size() > 1 ? " and " + counted(paths.size() - 1, "other file") : "") + effect +
+            ". Save under a temporary name and rename, or exit within --grace");
 }
 
 std::string KeptAttempt::sole_error_output() {

@@ -56,8 +56,11 @@ std::string restarted_logs_warning(const std::string& work, const JobDescription
       if (before && now && !now->starts_with(*before))
         return "warning: this attempt started " + printable(relative_path(path)) +
                " again, so the file lacks what earlier attempts wrote to it. If the job appends to "
-               "the file, keep it in " +
-               printable(relative_path(job.checkpoint->folder)) + "/";
+               "the file, " +
+               (*job.checkpoint->is_pattern
+                    ? ""
+                    : "keep it in " + printable(relative_path(job.checkpoint->folder)) + "/, or ") +
+               "pass --checkpoint .";
     }
   }
   return "";

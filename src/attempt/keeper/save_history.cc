@@ -19,30 +19,31 @@ std::string directory_of(const std::string& path) { return path.substr(0, path.r
 
 }  // namespace
 
-bool is_log_name(const std::string& path) {
-  const std::string_view name = std::string_view(path).substr(path.rfind('/') + 1);
-  return name == "log" || name.ends_with(".log") || name.ends_with(".csv") ||
-         name.ends_with(".jsonl") || name.find("tfevents") != std::string_view::npos;
-}
-
 void SaveHistory::modified(const std::string& path, Moment now) {
-  if (is_log_name(path)) return;
   const auto [file, is_new] = files_.try_emplace(path, File{now, {}});
-  if (!is_new && file->second.closed_at) file->second = {now, {}};
+  if (is_new || !file->second.closed_at) return;
+  saved_at_ = std::max(saved_at_, file->second.began_at);
+  file->second = {now, {}};
 }
 
 void SaveHistory::closed(const std::string& path, Moment now) {
-  if (is_log_name(path)) return;
   File& file = files_.try_emplace(path, File{now, {}}).first->second;
   file.closed_at = now;
   file.was_seen = true;
+  file.has_outlasted_save = file.began_at < saved_at_;
 }
 
 void SaveHistory::found(const std::string& path, Moment now) {
-  if (!is_log_name(path)) files_.try_emplace(path, File{now, now, false});
+  files_.try_emplace(path, File{now, now, false});
 }
 
-void SaveHistory::renamed_to(const std::string& path) {
+bool SaveHistory::has_outlasted_save(const std::string& path) const {
+  const auto file = files_.find(path);
+  return file != files_.end() && file->second.has_outlasted_save;
+}
+
+void SaveHistory::renamed_to(const std::string& path, Moment now) {
+  saved_at_ = now;
   files_.erase(path);
   const std::string directory = directory_of(path);
   for (auto file = files_.lower_bound(directory);
@@ -55,7 +56,8 @@ void SaveHistory::removed(const std::string& path) {
   files_.erase(files_.lower_bound(path + '/'), files_.lower_bound(path + char{'/' + 1}));
 }
 
-std::vector<std::string> SaveHistory::unfinished_files(const Interruption& interruption) const {
+InterruptedSave SaveHistory::unfinished_files(
+    const Interruption& interruption, const std::function<bool(const std::string&)>& is_log) const {
   using Kind = Interruption::Kind;
   const std::optional<Moment>& asked_at = interruption.stopping_since;
   const auto was_hit = [&](const File& file) {
@@ -76,9 +78,14 @@ std::vector<std::string> SaveHistory::unfinished_files(const Interruption& inter
   std::ranges::stable_sort(newest_first, std::greater(),
                            [](const auto* file) { return file->second.closed_at; });
   std::optional<Moment> save_began_at;
-  std::vector<std::string> paths;
+  InterruptedSave save;
+  std::vector<std::string>& paths = save.paths;
   for (const auto* each : newest_first) {
     const auto& [path, file] = *each;
+    if (is_log(path)) {
+      if (file.was_seen && was_hit(file)) save.logs.push_back(path);
+      continue;
+    }
     const bool is_in_save = save_began_at && *file.closed_at + max_pause_in_save >= *save_began_at;
     // An unseen file counts as whole, unless it shares a directory of its own with a cut one.
     const auto is_beside = [directory = directory_of(path)](const std::string& cut) {
@@ -91,7 +98,7 @@ std::vector<std::string> SaveHistory::unfinished_files(const Interruption& inter
     save_began_at = std::min(save_began_at.value_or(file.began_at), file.began_at);
     paths.push_back(path);
   }
-  return paths;
+  return save;
 }
 
 }  // namespace gpl::attempt

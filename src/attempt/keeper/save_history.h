@@ -1,12 +1,14 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "gpl/attempt/attempt_folder.h"
 #include "gpl/attempt/attempt_run.h"
 #include "gpl/attempt/saves.h"
 #include "gpl/core/time.h"
@@ -25,20 +27,25 @@ class SaveHistory {
   /// The file was already in a new directory when the watch on that began.
   void found(const std::string& path, Moment now);
   /// A rename also completes the closed files beside and below it, as a pointer to the latest does.
-  void renamed_to(const std::string& path);
+  void renamed_to(const std::string& path, Moment now);
   void removed(const std::string& path);
 
   std::size_t size() const { return files_.size(); }
-  std::vector<std::string> unfinished_files(const Interruption& interruption) const;
+  /// Whether the file stayed open while another one was renamed into place, or written twice.
+  bool has_outlasted_save(const std::string& path) const;
+  InterruptedSave unfinished_files(const Interruption& interruption,
+                                   const std::function<bool(const std::string&)>& is_log) const;
 
  private:
   struct File {
     Moment began_at;
     std::optional<Moment> closed_at;
     bool was_seen = true;  ///< otherwise it may have been renamed into place
+    bool has_outlasted_save = false;
   };
 
   std::string root_;
+  Moment saved_at_;  ///< see `has_outlasted_save`
   std::map<std::string, File> files_;
 };
 

@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cstddef>
@@ -11,6 +12,9 @@
 
 #include "gpl/artifact/checkpoint_paths.h"
 #include "gpl/artifact/folder.h"
+#include "gpl/core/command_line.h"
+#include "gpl/core/job_paths.h"
+#include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/job_files.h"
@@ -23,6 +27,13 @@ constexpr std::size_t max_watched_files = 100'000;
 
 Result<artifact::Folder> read_directory(int work, const std::string& prefix) {
   return artifact::Folder::read(work, prefix.empty() ? "." : prefix.substr(0, prefix.size() - 1));
+}
+
+/// Only for a file that no checkpoint has shown to grow.
+bool is_log_name(const std::string& path) {
+  const std::string_view name = std::string_view(path).substr(path.rfind('/') + 1);
+  return name == "log" || name.ends_with(".log") || name.ends_with(".csv") ||
+         name.ends_with(".jsonl") || name.find("tfevents") != std::string_view::npos;
 }
 
 }  // namespace
@@ -47,13 +58,24 @@ bool SaveEvents::dispatch() {
   return events.empty();
 }
 
-SaveWatch::SaveWatch(AttemptSite& site, const std::string& work, CheckpointWish checkpoint,
-                     std::shared_ptr<JobNamespace> space)
-    : loop_(site.loop), checkpoint_(std::move(checkpoint)), started_at_(posix::wall_clock()) {
-  if (space) kills_.search_in(std::move(space), work);
+SaveWatch::SaveWatch(AttemptSite& site, const AttemptFolder& folder, const std::string& work,
+                     const JobDescription& job, std::shared_ptr<JobNamespace> space)
+    : loop_(site.loop),
+      folder_(folder),
+      checkpoint_(*job.checkpoint),
+      directory_(layout_of(job.spec).directory),
+      started_at_(posix::wall_clock()) {
+  const std::string root = artifact::root_of(checkpoint_, layout_of(job.spec));
+  const auto [level, rest] = split_level(root);
+  start_ = ancestor_of(directory_, level);
+  const std::string start = start_.empty() ? work : work + "/" + start_;
+  if (!start_.empty()) start_ += '/';
+  if (rest != ".") root_ = rest;
+  history_ = SaveHistory(root_);
+  if (space) kills_.search_in(std::move(space), start);
   if (!site.save_events) site.save_events = std::make_shared<SaveEvents>(site.loop);
   events_ = site.save_events;
-  if (Result<posix::Fd> opened = posix::open_job_directory(work); opened.ok())
+  if (Result<posix::Fd> opened = posix::open_job_directory(start); opened.ok())
     work_ = std::move(opened).value();
   watch_below("", false);
 }
@@ -62,8 +84,32 @@ SaveWatch::~SaveWatch() {
   while (!directories_.empty()) unwatch(directories_.begin()->first);
 }
 
-bool SaveWatch::is_relevant(const std::string& path) const {
-  return artifact::covers(checkpoint_, path) || checkpoint_.folder.starts_with(path + "/");
+std::string SaveWatch::stored(const std::string& path) const {
+  return stored_path_at(directory_, start_ + path);
+}
+
+bool SaveWatch::is_relevant(const std::string& path, bool is_directory) const {
+  if (root_.starts_with(path + "/")) return true;
+  if (!*checkpoint_.is_pattern || !is_directory) return artifact::covers(checkpoint_, stored(path));
+  return (root_.empty() || is_at_or_below(path, root_)) &&
+         !has_word(".git __pycache__", base_name(path));
+}
+
+/// Logs stay open until the end, so being open says nothing about a save. A pattern's last save is
+/// dropped as a whole, so a job without any other one would never get further.
+std::function<bool(const std::string&)> SaveWatch::log_test() const {
+  return [this, known = folder_.logs()](const std::string& path) {
+    return is_log_name(path) ||
+           (known ? known->contains(stored(path))
+                  : *checkpoint_.is_pattern && history_.has_outlasted_save(path));
+  };
+}
+
+void SaveWatch::set_doubt(bool is_in_doubt) const {
+  if (is_in_doubt)
+    (void)posix::replace_file_at(folder_.descriptor(), AttemptFolder::doubt_name, "");
+  else
+    ::unlinkat(folder_.descriptor(), AttemptFolder::doubt_name, 0);
 }
 
 void SaveWatch::watch_below(const std::string& path, bool is_new) {
@@ -83,7 +129,8 @@ void SaveWatch::watch_below(const std::string& path, bool is_new) {
     const Result<artifact::Folder> listed = read_directory(work_.get(), prefix);
     if (!listed.ok()) continue;
     for (const posix::FolderName& child : listed.value().names) {
-      if (!is_relevant(prefix + child.name)) continue;
+      if (!is_relevant(prefix + child.name, child.type == DT_DIR || child.type == DT_UNKNOWN))
+        continue;
       if (child.type == DT_DIR || child.type == DT_UNKNOWN)
         pending.push_back(prefix + child.name + "/");
       if (child.type == DT_REG && is_new) history_.found(prefix + child.name, loop_.now());
@@ -107,7 +154,7 @@ void SaveWatch::forget_below(const std::string& path) {
 void SaveWatch::take(const posix::FileEvent& event) {
   using Kind = posix::FileEvent::Kind;
   const std::string path = directories_.at(event.watch) + event.name;
-  if (!is_relevant(path) || !is_complete_) return;
+  if (!is_relevant(path, event.is_directory) || !is_complete_) return;
   switch (event.kind) {
     case Kind::created:
     case Kind::modified:
@@ -116,9 +163,11 @@ void SaveWatch::take(const posix::FileEvent& event) {
       break;
     case Kind::closed:
       history_.closed(path, loop_.now());
+      kills_.note_close(path, [&] { return log_test()(path); });
       break;
     case Kind::renamed:
-      history_.renamed_to(path);
+      history_.renamed_to(path, loop_.now());
+      kills_.note_rename();
       if (event.is_directory) watch_below(path + "/", false);
       break;
     case Kind::gone:
@@ -131,11 +180,29 @@ void SaveWatch::take(const posix::FileEvent& event) {
   is_complete_ = is_complete_ && history_.size() <= max_watched_files;
 }
 
-std::vector<std::string> SaveWatch::unfinished_files(const Interruption& interruption) {
+void SaveWatch::take_pending_events() {
   // Only other attempts can keep the queue filled.
   constexpr int max_reads = 1000;
   for (int reads = 0; reads < max_reads && !events_->dispatch();) ++reads;
-  return is_complete_ ? history_.unfinished_files(interruption) : unfinished_by_times(interruption);
+}
+
+std::optional<Moment> SaveWatch::killed_at(pid_t command, bool is_reported) {
+  take_pending_events();
+  return kills_.killed_at(command, is_reported);
+}
+
+InterruptedSave SaveWatch::unfinished_files(const Interruption& interruption) {
+  take_pending_events();
+  const auto is_log = log_test();
+  InterruptedSave save;
+  if (is_complete_)
+    save = history_.unfinished_files(interruption, is_log);
+  else
+    for (const std::string& path : unfinished_by_times(interruption))
+      (is_log(path) ? save.logs : save.paths).push_back(path);
+  for (std::vector<std::string>* paths : {&save.paths, &save.logs})
+    for (std::string& path : *paths) path = stored(path);
+  return save;
 }
 
 /// Without events: a rename changes the directory, so a file that is newer was written in place.
@@ -157,15 +224,14 @@ std::vector<std::string> SaveWatch::unfinished_by_times(const Interruption& inte
     if (!directory.ok()) continue;
     for (const posix::FolderName& child : directory.value().names) {
       struct stat status = {};
-      if (!is_relevant(prefix + child.name) ||
+      if (!is_relevant(prefix + child.name, child.type == DT_DIR || child.type == DT_UNKNOWN) ||
           ::fstatat(directory.value().fd.get(), child.name.c_str(), &status, AT_SYMLINK_NOFOLLOW) !=
               0)
         continue;
       const std::int64_t written_ns = posix::mtime_ns(status);
       if (S_ISDIR(status.st_mode))
         pending.push_back(prefix + child.name + "/");
-      else if (S_ISREG(status.st_mode) && !is_log_name(child.name) &&
-               written_ns / 1'000'000 >= since_ms &&
+      else if (S_ISREG(status.st_mode) && written_ns / 1'000'000 >= since_ms &&
                (written_ns > posix::ctime_ns(directory.value().status) || status.st_size == 0))
         paths.push_back(prefix + child.name);
     }

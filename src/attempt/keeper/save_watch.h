@@ -36,20 +36,27 @@ class SaveEvents {
 /// After a SIGKILL, such a file may be part of an unfinished save. A renamed file is complete.
 class SaveWatch {
  public:
-  /// Must be created before the command starts. `work` is the job's directory as the job sees it.
-  SaveWatch(AttemptSite& site, const std::string& work, CheckpointWish checkpoint,
-            std::shared_ptr<JobNamespace> space = {});
+  /// Must be created before the command starts. `work` is the private copy as the job sees it.
+  SaveWatch(AttemptSite& site, const AttemptFolder& folder, const std::string& work,
+            const JobDescription& job, std::shared_ptr<JobNamespace> space = {});
   ~SaveWatch();
   SaveWatch(const SaveWatch&) = delete;
   SaveWatch& operator=(const SaveWatch&) = delete;
 
-  /// Once no process is left: the files of a save that was cut short, relative to `work`.
-  std::vector<std::string> unfinished_files(const Interruption& interruption);
-  bool has_seen_kill() const { return kills_.has_seen_kill(); }
+  /// Once no process is left: the files of a save that was cut short.
+  InterruptedSave unfinished_files(const Interruption& interruption);
+  /// Likewise. See HiddenKills::killed_at.
+  std::optional<Moment> killed_at(pid_t command, bool is_reported);
+  bool has_seen_oom_kill() const { return kills_.has_seen_oom_kill(); }
 
  private:
   friend class SaveEvents;
-  bool is_relevant(const std::string& path) const;
+  // The paths of these methods are relative to `start_`.
+  std::string stored(const std::string& path) const;
+  bool is_relevant(const std::string& path, bool is_directory) const;
+  std::function<bool(const std::string&)> log_test() const;
+  void take_pending_events();
+  void set_doubt(bool is_in_doubt) const;
   void watch_below(const std::string& path, bool is_new);
   void forget_below(const std::string& path);
   void unwatch(int watch);
@@ -58,12 +65,17 @@ class SaveWatch {
 
   posix::Loop& loop_;
   std::shared_ptr<SaveEvents> events_;
+  const AttemptFolder& folder_;
   CheckpointWish checkpoint_;
+  std::string directory_;  ///< of the job's layout
+  std::string start_;      ///< the placed directory from which the checkpoint's paths do not climb,
+                           ///< with a slash
+  std::string root_;       ///< contains all of them; "": `start_` itself
   Instant started_at_;
   posix::Fd work_;
   std::map<int, std::string> directories_;  ///< by watch; each is "" or ends with a slash
-  SaveHistory history_{checkpoint_.folder};
-  HiddenKills kills_{loop_};
+  SaveHistory history_{root_};
+  HiddenKills kills_{loop_, [this](bool is_in_doubt) { set_doubt(is_in_doubt); }};
   bool is_complete_ = true;
 };
 

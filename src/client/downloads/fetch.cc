@@ -22,6 +22,7 @@
 #include "gpl/artifact/path_patterns.h"
 #include "gpl/artifact/unnamed_environments.h"
 #include "gpl/artifact/write_gate.h"
+#include "gpl/attempt/saves.h"
 #include "gpl/client/delivered_files.h"
 #include "gpl/client/download_paths.h"
 #include "gpl/client/progress_line.h"
@@ -92,12 +93,14 @@ bool has_valid_local_path(const wire::ResultFile& file) {
 
 }  // namespace
 
-wire::AskResults results_so_far(const ChosenJob& chosen) {
+wire::AskResults results_so_far(const ChosenJob& chosen, const std::vector<std::string>& patterns) {
   const auto& [job, tasks] = chosen;
   wire::AskResults request{
       job.id, tasks && tasks->count() == 1 ? std::optional(tasks->first) : std::nullopt, false,
       true};
   request.tasks = tasks;
+  request.with_earlier =
+      artifact::PathPatterns(patterns).names_literally(std::string(wire::earlier_directory));
   return request;
 }
 
@@ -451,14 +454,18 @@ Result<artifact::Delivered> JobFiles::download(const Selection& selection,
 void JobFiles::warn_of_restarted_logs(const Selection& selection) {
   std::set<std::string> logs;
   for (const WantedFile& file : selection.files)
-    if (*file.listed->was_restarted && is_named_like_a_log(file.path))
+    if (*file.listed->was_restarted &&
+        (is_named_like_a_log(file.path) ||
+         (*file.listed->stored && (*file.listed->stored)->is_declared &&
+          attempt::may_be_appended_to(file.path))))
       logs.insert(relative_path(file.listed->path));
   if (logs.empty()) return;
   notices_[restart_cause] =
       "warning: " + *logs.begin() +
       (logs.size() == 1 ? " has" : " and " + counted(logs.size() - 1, "other file") + " have") +
       " only what the last attempt wrote. To append across attempts, keep a log inside the "
-      "--checkpoint directory";
+      "--checkpoint directory. For the earlier versions, run 'gpl get " +
+      std::to_string(job_.value) + " " + std::string(wire::earlier_directory) + "'";
 }
 
 void JobFiles::record_downloaded(const Selection& selection, const artifact::Delivered& delivered,

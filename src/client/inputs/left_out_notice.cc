@@ -79,7 +79,8 @@ void announce_left_out(const SubmissionRequest& request, const artifact::Selecti
     if (is_cache_or_environment(request.source, item) || data.contains(item.path) ||
         std::ranges::any_of(packages, is_inside) ||
         std::ranges::count(outputs.literal_paths(), relative_path(item.path)) > 0 ||
-        (job.checkpoint && artifact::covers(*job.checkpoint, item.path)))
+        (job.checkpoint && !*job.checkpoint->is_pattern &&
+         artifact::covers(*job.checkpoint, item.path)))
       continue;
     items.push_back(&item);
     names.push_back(relative_path(item.path) + (item.is_folder ? "/" : "") +

@@ -88,6 +88,10 @@ Status choose_layout(SubmissionRequest& request, Session* session, const Voice& 
     return check_layout(request.job, reach_of_files(request));
   const std::size_t levels = find_project_levels(source);
   if (session != nullptr && !supports_layouts(*session)) {
+    // Earlier releases take a pattern for the name of a directory.
+    if (auto& wish = request.job.checkpoint;
+        wish && wish->folder != "." && std::exchange(*wish->is_pattern, false))
+      voice.complain("warning: until every machine runs gpl 0.4.0, --checkpoint takes no pattern");
     // Earlier releases skip a default for another part of the project.
     std::erase_if(spec.stage, [&](const std::string& path) {
       return is_above(staged_path_of(source, path)) &&

@@ -21,7 +21,10 @@ constexpr Duration longest_lease = seconds(86400);
 
 Status validate_checkpoint(const JobDescription& job) {
   if (!job.checkpoint) return success();
-  if (!lies_in_a_folder(job.checkpoint->folder))
+  if (*job.checkpoint->generation != Generation::latest && !*job.checkpoint->resumes)
+    return invalid_job("generation: requires --resume");
+  if (!lies_in_a_folder(job.checkpoint->folder) &&
+      !(*job.checkpoint->is_pattern && job.checkpoint->folder == "."))
     return invalid_job("checkpoint: " + before_nul(job.checkpoint->folder) +
                        " is not a subdirectory of the job's directory. Use a relative path "
                        "such as ckpt or runs/ckpt");

@@ -476,10 +476,19 @@ Status apply(State& state, const command::Checkpoint& checkpoint, Effect& effect
   if (!effect.changed) return success();
   if ((latest != nullptr ? latest->tree : job.description->tree) != checkpoint.was)
     return Error{Code::busy, name_of_job(job.id) + " has a newer checkpoint"};
+  using Keeps = command::Checkpoint::Keeps;
+  std::optional<command::Checkpoint::Older> older;
+  if (latest != nullptr && latest->attempt.task == task) {
+    if (*checkpoint.keeps == Keeps::older) older = *latest->older;
+    if (*checkpoint.keeps == Keeps::replaced)
+      older = {latest->attempt, latest->tree, latest->holders, latest->at};
+  }
   std::vector<command::Checkpoint>& all = state.jobs.write(placed->job).checkpoints;
   std::erase_if(all, [&](const command::Checkpoint& each) { return each.attempt.task == task; });
   all.emplace_back(checkpoint).is_deleted = false;
   all.back().is_inherited = false;
+  *all.back().older = std::move(older);
+  all.back().older_was->clear();
   return success();
 }
 

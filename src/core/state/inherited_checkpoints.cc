@@ -22,13 +22,24 @@ Status inherit_checkpoints(const State& state, JobRecord& job) {
                        " is no longer in the cluster's history. To start over, omit --resume"};
     const CheckpointWish* its =
         earlier != nullptr ? earlier->description->checkpoint.get() : nullptr;
-    if (its == nullptr || its->folder != wish->folder) break;
-    for (const command::Checkpoint& saved : earlier->checkpoints) {
+    if (its == nullptr || its->folder != wish->folder || its->is_pattern != wish->is_pattern) break;
+    for (command::Checkpoint saved : earlier->checkpoints) {
       if (has_only_edits(*earlier, saved)) continue;
       const TaskId task = saved.attempt.task;
       if (tasks_among(job.description->shape, {task, task}).empty() ||
           found.try_emplace(array_task_of(task), id).first->second != id)
         continue;
+      if (*wish->generation == Generation::previous && !*saved.has_only_outputs) {
+        if (!*saved.older)
+          return Error{
+              Code::not_found,
+              name_of_job(id) + " has no previous checkpoint" +
+                  (is_spread(*earlier->description) ? " for task " + format_task_id(task) : "") +
+                  ". Omit --generation"};
+        const command::Checkpoint::Older older = *std::exchange(*saved.older, std::nullopt);
+        std::tie(saved.attempt, saved.tree, saved.holders, saved.at) =
+            std::tie(older.attempt, older.tree, older.holders, older.at);
+      }
       if (*saved.is_deleted || std::ranges::none_of(saved.holders, is_member))
         return Error{Code::not_found, "the checkpoint of " + name_of_job(id) +
                                           " was deleted or lost. To start over, omit --resume"};

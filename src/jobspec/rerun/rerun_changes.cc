@@ -132,12 +132,18 @@ Status prepare_command(JobRequest& request, cli::ParsedOptions& options, const R
 }
 
 Status merge_checkpoint(JobDescription& job, const JobDescription& old,
-                        const cli::ParsedOptions& changes) {
+                        const cli::ParsedOptions& changes, const Rerun& rerun) {
+  if (!old.checkpoint && job.checkpoint && rerun.resumes) {
+    job.checkpoint->rerun_of = rerun.job.id;
+    job.checkpoint->resumes = true;
+    job.checkpoint->generation = Generation::unsaved;
+  }
   if (!old.checkpoint) return success();
   const CheckpointWish given = std::exchange(*job.checkpoint, *old.checkpoint);
   if (*old.checkpoint->resumes && given.folder != old.checkpoint->folder)
     return Error{Code::invalid, "--resume needs the job's own --checkpoint, " +
                                     in_quotes(relative_path(old.checkpoint->folder))};
+  if (given.folder != old.checkpoint->folder) job.checkpoint->is_pattern = given.is_pattern;
   job.checkpoint->folder = given.folder;
   if (changes.has("checkpoint-every")) job.checkpoint->every = given.every;
   return success();
@@ -176,7 +182,8 @@ Result<JobRequest> apply_changes(JobRequest request, const cli::ParsedOptions& c
   merge_variables(job.spec, old.spec);
   merge_requirement(job.requirement, old.requirement, changes);
   keep_last_of_each(job.spec.outputs, std::identity());
-  if (Status merged = merge_checkpoint(job, old, changes); !merged.ok()) return merged.error();
+  if (Status merged = merge_checkpoint(job, old, changes, rerun); !merged.ok())
+    return merged.error();
   if (Status merged = merge_shape(changed.value(), old, changes, rerun); !merged.ok())
     return merged.error();
   return changed;

@@ -76,6 +76,7 @@ Result<JobRequest> original_request(client::Session& session, const Rerun& rerun
   if (job.checkpoint) {
     job.checkpoint->rerun_of = rerun.job.id;
     job.checkpoint->resumes = rerun.resumes;
+    job.checkpoint->generation = rerun.generation;
   }
   if (const Status some = rerun.tasks.empty() ? success() : narrow_to(job, rerun.tasks); !some.ok())
     return some.error();
@@ -116,6 +117,8 @@ Result<JobRequest> original_request(client::Session& session, const Rerun& rerun
 Result<JobId> submit_rerun(client::Session& session, JobRequest request, const Rerun& rerun,
                            const Surroundings& around, const client::Voice& voice) {
   warn_of_ignored_options(request, RunMode::detached);
+  if (const auto& wish = request.job.checkpoint; wish && *wish->generation == Generation::unsaved)
+    request.job.after.push_back({rerun.job.id, After::any});
   if (!rerun.uses_current_files)
     return submit_with_original_files(session, request, rerun, around, voice);
   if (Status taken = take_current_script(request, voice); !taken.ok()) return taken.error();

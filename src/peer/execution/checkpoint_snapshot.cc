@@ -2,8 +2,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <cstdlib>
-#include <filesystem>
 #include <optional>
 #include <set>
 #include <utility>
@@ -22,9 +20,9 @@
 #include "gpl/attempt/saves.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
-#include "gpl/posix/file_holders.h"
 #include "gpl/posix/privileges.h"
-#include "gpl/posix/process_info.h"
+#include "peer/execution/changed_files.h"
+#include "peer/execution/checkpoint_writers.h"
 #include "peer/storage/checkpoint_tree.h"
 #include "peer/storage/edit_selection.h"
 #include "peer/storage/tree_intake.h"
@@ -32,90 +30,96 @@
 namespace gpl::peer {
 namespace {
 
-/// A file that the job was writing in this many snapshots, and that is no larger, is taken for a
-/// log.
-constexpr int max_waits_for_writers = 20;
-constexpr std::uint64_t max_log_bytes = std::uint64_t{256} << 20U;
-/// A small file that changes more often during one wait reports progress, and is not waited for.
-constexpr int max_changes_in_save = 4;
-constexpr std::uint64_t max_progress_file_bytes = std::uint64_t{1} << 20U;
-
-/// Where the kernel does not tell, a file that has changed this recently counts as open.
-constexpr Duration presumed_open_time = seconds(10);
-
-/// Returns the relative paths of files below this directory that are open for writing, including
-/// all such `files`.
-std::set<std::string> open_for_writing(const std::string& path,
-                                       const std::vector<artifact::Entry>& files,
-                                       const CheckpointOrder& order) {
-  const std::string& start = layout_of(order.description->spec).directory;
-  const std::string project = attempt::AttemptFolder::project_path_in(order.attempt_folder);
-  std::error_code gone;
-  const std::string real = std::filesystem::weakly_canonical(path, gone).string() + "/";
-  std::set<std::string> open;
-  // The processes of an isolated job belong to another account, and cannot be inspected. Those of
-  // a job with a mounted project report paths that other jobs share.
-  if (posix::isolates_jobs() ||
-      (!order.has_ended && !project.empty() && !project.starts_with(real))) {
-    const Result<posix::Fd> directory = posix::open_folder(path);
-    const std::int64_t now_ms = posix::wall_clock().since_epoch_ms;
-    for (const artifact::Entry& file : files) {
-      if (!directory.ok() || file.type != artifact::EntryType::file) continue;
-      const bool is_recent =
-          std::abs(now_ms - file.ctime_ns / 1'000'000) < presumed_open_time.count_ms;
-      if (posix::is_open_for_writing(directory.value().get(),
-                                     placed_path(start, file.path).value_or(""))
-              .value_or(!order.has_ended && is_recent))
-        open.insert(file.path);
-    }
-    return open;
-  }
-  for (const pid_t pid : posix::inspectable_processes().value_or(std::vector<pid_t>{}))
-    for (const auto& file : posix::open_files_of(pid, SIZE_MAX, real).written)
-      open.insert(stored_path_at(start, file.path.substr(real.size())));
-  return open;
-}
-
 /// Takes one checkpoint.
 class CheckpointSnapshot {
  public:
   CheckpointSnapshot(const artifact::ChunkStore& store, const CheckpointOrder& order,
-                     attempt::StagedMark staged, const std::atomic<bool>& interrupted)
+                     const attempt::AttemptFolder& folder, const StagedFiles& staged,
+                     const std::atomic<bool>& interrupted)
       : store_(store),
         order_(order),
         wish_(order.description->checkpoint ? *order.description->checkpoint : CheckpointWish()),
         work_(attempt::locate_work(order.attempt_folder)),
         layout_(layout_of(order.description->spec)),
-        staged_(std::move(staged)),
+        folder_(folder),
+        staged_(staged),
         interrupted_(interrupted) {}
 
-  /// `was_cut_short`: the files of an unfinished save have been removed from the directory.
-  Result<StoredCheckpoint> run(bool was_cut_short) {
+  Result<StoredCheckpoint> run(attempt::InterruptedSave cut) {
     if (order_.skips_directory) return save_only_edits();
-    const Result<artifact::Selection> files = list();
-    if (files.ok() ? files.value().files == 0 : files.error().code == Code::not_found)
+    if (!order_.has_ended &&
+        posix::exists_at(folder_.descriptor(), attempt::AttemptFolder::doubt_name).value_or(false))
+      return Error{Code::busy, "a process of the job died while it was saving"};
+    if (*wish_.is_pattern && staged_.tree() == nullptr)
+      return Error{Code::io, "the list of the job's staged files is no longer stored"};
+    const bool has_own = !order_.previous.empty() && !order_.follows_first_node;
+    const Result<artifact::Manifest> loaded =
+        load_or_empty(store_, has_own ? order_.previous : staged_.mark().tree.value_or(""));
+    const artifact::Manifest none;
+    const artifact::Manifest& before = loaded.ok() ? loaded.value() : none;
+    CheckpointWriters writers(order_, work_, staged_, before);
+    std::erase_if(cut.paths, [&](const std::string& path) { return writers.is_log(path, true); });
+    // The other changes may depend on the torn files, so the last checkpoint stays.
+    if (*wish_.is_pattern && !cut.paths.empty()) return save_only_outputs();
+    if (Status moved = folder_.set_aside(cut.paths, layout_); !moved.ok())
+      return moved.error().code == Code::not_found ? save_only_outputs() : moved.error();
+    const Result<ChangedFiles> files = list();
+    if (!files.ok())
+      return files.error().code == Code::not_found ? save_only_outputs() : files.error();
+    if (files.value().entries.empty() && files.value().removed.empty() &&
+        !(*wish_.is_pattern && has_own))
       return save_only_outputs();
-    if (!files.ok()) return files.error();
-    const std::set<std::string> open = open_for_writing(work_, files.value().entries, order_);
-    for (const artifact::Entry& file : files.value().entries)
-      if (open.contains(file.path)) note_writing(file);
-    if (may_be_between_files(files.value().entries) || is_disturbed_ || awaits_survival())
-      return disturbed();
+    if (!loaded.ok() && !cut.paths.empty()) return loaded.error();
+    if (writers.is_saving(files.value().entries)) return disturbed();
     Result<artifact::Intake> intake = store_.intake();
     if (!intake.ok()) return intake.error();
-    if (Status taken = take_directory(files.value().entries, intake.value()); !taken.ok())
+    if (Status taken = take_directory(files.value(), writers, intake.value()); !taken.ok())
       return taken.error();
-    const bool has_own = !order_.previous.empty() && !order_.follows_first_node;
-    const Result<artifact::Manifest> before =
-        load_or_empty(store_, has_own ? order_.previous : staged_.tree.value_or(""));
-    if (!before.ok() && was_cut_short) return before.error();
     // Saved as this node's own, the restored files would hide node 0's newer checkpoints from it.
-    if (order_.follows_first_node && is_as_staged(before)) return save_only_outputs();
-    if (before.ok()) keep_whole_files(before.value(), was_cut_short);
-    return commit(intake.value(), false);
+    if (order_.follows_first_node && !*wish_.is_pattern && is_as_staged(loaded))
+      return save_only_outputs();
+    std::set<std::string> written = writers.written();
+    written.insert(cut.logs.begin(), cut.logs.end());
+    keep_whole_files(before, !cut.paths.empty(), written);
+    const bool is_new = compare_with(before, writers);
+    Result<StoredCheckpoint> stored = commit(intake.value(), false);
+    if (stored.ok()) stored.value().is_new_generation = is_new;
+    return stored;
   }
 
  private:
+  /// Tells the keeper which files are logs, and returns whether any other one has changed.
+  bool compare_with(const artifact::Manifest& before, const CheckpointWriters& writers) const {
+    bool has_changed = std::ranges::any_of(before.entries, [&](const artifact::TreeEntry& entry) {
+      return artifact::covers(wish_, entry.path) && !saved_.contains(entry.path);
+    });
+    std::set<std::string> logs;
+    for (const auto& [path, entry] : saved_) {
+      const artifact::TreeEntry* was = before.find(path);
+      const bool is_same =
+          was != nullptr && was->chunks == entry.chunks && was->link_target == entry.link_target;
+      if (is_same ? writers.written().contains(path) && writers.is_log(path)
+                  : writers.has_grown(path))
+        logs.insert(path);
+      else if (!is_same)
+        has_changed = true;
+    }
+    // Without the list, the keeper only suspects more files.
+    (void)folder_.write_logs(logs);
+    return has_changed;
+  }
+
+  /// Starts from the changes that earlier attempts have made.
+  Status carry_changes(const std::vector<std::string>& removed) {
+    const Result<artifact::Manifest> earlier =
+        load_or_empty(store_, applied_changes(staged_.tree()->manifest));
+    if (!earlier.ok()) return earlier.error();
+    for (const artifact::TreeEntry& entry : earlier.value().entries)
+      if (is_removal(entry) || artifact::covers(wish_, entry.path)) place_entry(saved_, entry);
+    for (const std::string& path : removed) add_removal(saved_, path);
+    return success();
+  }
+
   Result<StoredCheckpoint> save_only_edits() {
     if (order_.has_resume_point) {
       const Result<artifact::Manifest> previous = load_or_empty(store_, order_.previous);
@@ -141,55 +145,16 @@ class CheckpointSnapshot {
     return {Code::busy, "the job keeps writing to the checkpoint directory"};
   }
 
-  Result<artifact::Selection> list() const {
+  Result<ChangedFiles> list() const {
+    if (*wish_.is_pattern) return find_changed_files(*order_.description, work_, staged_);
     artifact::SelectionOptions options;
     options.always = {placed_path(layout_.directory, wish_.folder).value_or(wish_.folder)};
     options.only_always = true;
     Result<artifact::Selection> files = artifact::select(work_, options);
-    if (files.ok()) artifact::store_entries(files.value().entries, layout_.directory);
-    return files;
-  }
-
-  /// A file that was open a moment ago may have been closed by a kill, which takes time to be
-  /// reported.
-  bool awaits_survival() {
-    constexpr int quiet_calls = 3;
-    const auto was_closed = [&](const auto& file) {
-      return !file.first.empty() && !logs_.contains(file.first);
-    };
-    // No file has the empty path.
-    return !order_.has_ended && std::ranges::any_of(*order_.written, was_closed) &&
-           ++(*order_.written)[""] <= quiet_calls;
-  }
-
-  /// A save of several files has moments at which none is open. A job that never pauses has no
-  /// saves to tell apart, so the wait is limited.
-  bool may_be_between_files(const std::vector<artifact::Entry>& files) {
-    if (order_.has_ended || order_.disturbances >= 2 * max_waits_for_writers) return false;
-    const std::int64_t now_ms = posix::wall_clock().since_epoch_ms;
-    const std::int64_t pause_ms =
-        std::min(attempt::max_pause_in_save.count_ms, wish_.every.count_ms / 4);
-    bool is_saving = false;
-    for (const artifact::Entry& file : files) {
-      const std::int64_t age_ms = std::abs(now_ms - file.ctime_ns / 1'000'000);
-      if (file.type != artifact::EntryType::file || file.ctime_ns <= staged_.changed_ns ||
-          age_ms >= pause_ms || attempt::is_log_name(file.path) || logs_.contains(file.path))
-        continue;
-      auto& [changed_ns, changes] = (*order_.rewritten)[file.path];
-      if (std::exchange(changed_ns, file.ctime_ns) != file.ctime_ns) ++changes;
-      if (changes > max_changes_in_save && file.size_bytes <= max_progress_file_bytes) continue;
-      is_saving = true;
-      // A file that is closed between its saves must not add up to a log.
-      if (const auto seen = order_.written->find(file.path); seen != order_.written->end())
-        seen->second = 0;
-    }
-    return is_saving;
-  }
-
-  void note_writing(const artifact::Entry& file) {
-    logs_.insert(file.path);
-    if (++(*order_.written)[file.path] <= max_waits_for_writers || file.size_bytes > max_log_bytes)
-      is_disturbed_ = true;
+    if (!files.ok()) return files.error();
+    if (files.value().files == 0) return ChangedFiles();
+    artifact::store_entries(files.value().entries, layout_.directory);
+    return ChangedFiles{std::move(files.value().entries), {}};
   }
 
   Result<artifact::TreeSnapshot> snapshot(std::vector<artifact::Entry> entries,
@@ -210,26 +175,23 @@ class CheckpointSnapshot {
     return taken;
   }
 
-  Status take_directory(const std::vector<artifact::Entry>& before, artifact::Intake& intake) {
-    Result<artifact::TreeSnapshot> taken = snapshot(before, "directory", intake);
+  Status take_directory(const ChangedFiles& before, CheckpointWriters& writers,
+                        artifact::Intake& intake) {
+    if (Status carried = *wish_.is_pattern ? carry_changes(before.removed) : success();
+        !carried.ok())
+      return carried;
+    Result<artifact::TreeSnapshot> taken = snapshot(before.entries, "directory", intake);
     if (!taken.ok()) return taken.error();
-    const Result<artifact::Selection> after = list();
-    if (!after.ok() || after.value().entries.size() != before.size()) return disturbed();
-    for (auto was = before.begin(); const artifact::Entry& is : after.value().entries) {
-      if (is.path != was->path || is.inode != was->inode) return disturbed();
-      if (is.size_bytes > was->size_bytes)
-        note_writing(is);
-      else if (is.ctime_ns != was->ctime_ns)
-        return disturbed();
-      ++was;
-    }
-    if (is_disturbed_) return disturbed();
+    const Result<ChangedFiles> after = list();
+    if (!after.ok() || after.value().removed != before.removed ||
+        writers.has_interfered(before.entries, after.value().entries, taken.value().manifest))
+      return disturbed();
     for (const artifact::Note& note : taken.value().notes)
       if (note.kind == artifact::Note::Kind::left_out)
         return Error{Code::io, relative_path(stored_path_at(layout_.directory, note.path)) + " " +
                                    note.reason};
     for (const artifact::TreeEntry& entry : taken.value().manifest.entries)
-      saved_[entry.path] = entry;
+      place_entry(saved_, entry);
     return success();
   }
 
@@ -245,10 +207,11 @@ class CheckpointSnapshot {
   }
 
   bool has_changed_directory() const {
-    const Result<artifact::Selection> files = list();
+    const Result<ChangedFiles> files = list();
     return !files.ok() ||
            std::ranges::any_of(files.value().entries, [&](const artifact::Entry& file) {
-             return file.ctime_ns >= staged_.changed_ns && file.mtime_ns >= staged_.changed_ns;
+             return file.ctime_ns >= staged_.mark().changed_ns &&
+                    file.mtime_ns >= staged_.mark().changed_ns;
            });
   }
 
@@ -267,7 +230,7 @@ class CheckpointSnapshot {
     const std::vector<std::string>& patterns = order_.description->spec.outputs;
     if (!order_.saves_outputs) return success();
     Result<artifact::MadeFiles> made =
-        artifact::made_files(work_, {staged_.changed_ns}, layout_.directory);
+        artifact::made_files(work_, staged_.start_mark(work_), layout_.directory);
     if (!made.ok()) return made.error();
     const artifact::PathPatterns declared(patterns);
     const artifact::UnnamedEnvironments environments(made.value().files, patterns);
@@ -309,7 +272,8 @@ class CheckpointSnapshot {
     return success();
   }
 
-  /// Carries on the output files of earlier attempts, unless this one has written them again.
+  /// Carries on the output files of earlier attempts, unless this one has written them again
+  /// and the earlier version is stored as a result.
   Status keep_earlier_outputs() {
     if (!order_.saves_outputs) return success();
     const Result<artifact::Manifest> previous = load_or_empty(store_, order_.previous);
@@ -318,18 +282,20 @@ class CheckpointSnapshot {
       if (const std::optional<SavedOutput> output = saved_output_at(entry.path);
           output && entry.type != artifact::EntryType::directory &&
           output->attempt != order_.attempt &&
-          !saved_.contains(tree_path_of({order_.attempt, output->path})))
+          (!saved_.contains(tree_path_of({order_.attempt, output->path})) ||
+           !order_.attempts_with_results.contains(output->attempt)))
         place_entry(saved_, entry);
     return success();
   }
 
-  void keep_whole_files(const artifact::Manifest& before, bool was_cut_short) {
+  void keep_whole_files(const artifact::Manifest& before, bool was_cut_short,
+                        const std::set<std::string>& written) {
     for (const artifact::TreeEntry& entry : before.entries) {
       const auto current = saved_.find(entry.path);
       if (current == saved_.end()) {
         if (was_cut_short && artifact::covers(wish_, entry.path) && has_parent(entry.path))
           saved_[entry.path] = entry;
-      } else if (logs_.contains(entry.path) && current->second.size_bytes < entry.size_bytes) {
+      } else if (written.contains(entry.path) && current->second.size_bytes < entry.size_bytes) {
         // A log does not shrink, so this is a slow save over the old file.
         current->second = entry;
       }
@@ -357,13 +323,12 @@ class CheckpointSnapshot {
     const bool is_only_edits = order_.saves_edits && has_only_outputs;
     // An empty tree records that a session has deleted all of its edits.
     if (saved_.empty() && (!is_only_edits || order_.previous.empty())) return StoredCheckpoint();
-    const bool has_outputs = saved_.size() > without_outputs;
+    const bool has_outputs = saved_.size() > without_outputs || *wish_.is_pattern;
     if (!has_only_outputs) add_former_path();
     // Nothing resumes from edits, so their holder does not need the job's input.
-    Result<artifact::Manifest> tree =
-        is_only_edits ? artifact::Manifest() : with_checkpoint(store_, *order_.description, saved_);
-    if (is_only_edits)
-      for (const auto& [path, entry] : saved_) tree.value().entries.push_back(entry);
+    Result<artifact::Manifest> tree = is_only_edits || *wish_.is_pattern
+                                          ? manifest_of(saved_)
+                                          : with_checkpoint(store_, *order_.description, saved_);
     const Result<artifact::Digest> id = tree.ok() ? intake.put_tree(tree.value()) : tree.error();
     if (!id.ok()) return id.error();
     const ContentId name(id.value().bytes());
@@ -379,12 +344,11 @@ class CheckpointSnapshot {
   const CheckpointWish wish_;  ///< without a directory, it covers no path
   const std::string work_;
   const JobLayout& layout_;
-  const attempt::StagedMark staged_;
+  const attempt::AttemptFolder& folder_;
+  const StagedFiles& staged_;
   const std::atomic<bool>& interrupted_;
   EntriesByPath saved_;
-  EntriesByPath carried_;       ///< the previous checkpoint, if only edits are saved
-  std::set<std::string> logs_;  ///< the files that the job was writing
-  bool is_disturbed_ = false;
+  EntriesByPath carried_;  ///< the previous checkpoint, if only edits are saved
   int omitted_count_ = 0;
 };
 
@@ -394,18 +358,19 @@ Result<StoredCheckpoint> store_checkpoint(const artifact::ChunkStore& store,
                                           const CheckpointOrder& order,
                                           const std::atomic<bool>& interrupted) {
   const auto folder = attempt::AttemptFolder::open(order.attempt_folder);
-  const auto staged = folder.ok() ? folder.value().staged() : folder.error();
-  const Result<bool> was_cut_short =
-      staged.ok() ? folder.value().set_aside_interrupted(layout_of(order.description->spec))
-                  : staged.error();
-  if (!was_cut_short.ok())
-    return was_cut_short.error().code == Code::not_found
-               ? Result<StoredCheckpoint>(StoredCheckpoint())
-               : was_cut_short.error();
+  const auto mark = folder.ok() ? folder.value().staged() : folder.error();
+  const auto cut = mark.ok() ? folder.value().interrupted() : mark.error();
+  if (!cut.ok())
+    return cut.error().code == Code::not_found ? Result<StoredCheckpoint>(StoredCheckpoint())
+                                               : cut.error();
+  TreeListings listings(store);
+  const StagedFiles staged(listings, folder.value(), mark.value().value_or(attempt::StagedMark()),
+                           layout_of(order.description->spec).directory);
+  if (order.has_resume_point)
+    if (Status kept = staged.keep_manifest(folder.value()); !kept.ok()) return kept.error();
   const std::string work = attempt::locate_work(order.attempt_folder);
   Result<StoredCheckpoint> stored =
-      CheckpointSnapshot(store, order, staged.value().value_or(attempt::StagedMark()), interrupted)
-          .run(was_cut_short.value());
+      CheckpointSnapshot(store, order, folder.value(), staged, interrupted).run(cut.value());
   if (attempt::locate_work(order.attempt_folder) == work) return stored;
   return Error{Code::busy, "the job ended while its checkpoint was read"};
 }

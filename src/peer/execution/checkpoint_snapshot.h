@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -35,12 +36,15 @@ struct CheckpointOrder {
   bool saves_edits = false;
   /// Saves only a session's edits, and carries on the rest of `previous`.
   bool skips_directory = false;
+  std::set<std::string> long_open = {};  ///< files that the job wrote throughout the last save
+  std::set<Fence> attempts_with_results = {};  ///< earlier ones, whose declared files are stored
 };
 
 struct StoredCheckpoint {
   ContentId tree;  ///< "": there is nothing to save
   bool has_only_outputs = false;
   bool has_outputs = false;
+  bool is_new_generation = false;  ///< more than logs has changed
 };
 
 /// Stores the checkpoint and pins it for the job (blocking). An empty directory is not saved, nor

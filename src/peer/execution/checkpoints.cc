@@ -90,6 +90,11 @@ void Checkpoints::take(const Fence& attempt) {
     return save_after(attempt, save_again_after);
   saving.is_under_way = true;
   if (saving.disturbed == 0) {
+    if (saving.written && !saving.skips_directory) {
+      saving.long_open.clear();
+      for (const auto& [path, calls] : *saving.written)
+        if (calls >= most_quick_saves / 2) saving.long_open.insert(path);
+    }
     saving.written = std::make_shared<std::map<std::string, int>>();
     saving.rewritten = std::make_shared<RewrittenFiles>();
   }
@@ -104,6 +109,10 @@ void Checkpoints::take(const Fence& attempt) {
   if (saving.skips_directory && deps_.mesh.trusted({}).empty()) return finish(attempt, success());
   const command::Checkpoint* latest = job.latest_save_of(attempt.task);
   const bool is_follower = follows_first_node(job, attempt.task);
+  std::set<Fence> with_results;
+  for (const StoredTasks& row : *job.earlier_attempts)
+    if (row.results.has_declared_files && row.tasks.contains(attempt.task))
+      with_results.insert({row.placing.epoch, row.placing.attempt, attempt.task});
   const CheckpointOrder order{
       .job = saving.job,
       .description = job.description,
@@ -120,7 +129,9 @@ void Checkpoints::take(const Fence& attempt) {
                         !is_service(*job.description) && !job.description->spec.outputs.empty()),
       .has_resume_point = latest != nullptr && !has_only_edits(job, *latest),
       .saves_edits = has_edits,
-      .skips_directory = saving.skips_directory};
+      .skips_directory = saving.skips_directory,
+      .long_open = saving.long_open,
+      .attempts_with_results = std::move(with_results)};
   deps_.pool.ask(
       ticket_,
       [order, interrupted = interrupted_, &store = deps_.store] {
@@ -133,6 +144,23 @@ void Checkpoints::take(const Fence& attempt) {
         stored.ok() ? copy(attempt, stored.value()) : finish(attempt, stored.error());
       },
       Pool::Length::lengthy);
+}
+
+command::Checkpoint::Keeps Checkpoints::choose_older(const Fence& attempt, const JobRecord& job,
+                                                     const StoredCheckpoint& stored) const {
+  using Keeps = command::Checkpoint::Keeps;
+  constexpr Duration max_load_time = seconds(600);
+  const command::Checkpoint* before = job.latest_save_of(attempt.task);
+  const LocalAttempt* own = deps_.attempts.find(attempt);
+  const bool is_last = saving_.at(attempt).is_last;
+  if (before == nullptr || *before->has_only_outputs ||
+      (is_last && own != nullptr && own->outcome == Outcome{Exited{0}}))
+    return Keeps::nothing;
+  // An attempt that fails soon after it has resumed may have done so because of that checkpoint.
+  const bool is_suspect = is_last && before->attempt != attempt && own != nullptr &&
+                          own->started_at && posix::wall_clock() - *own->started_at < max_load_time;
+  return !stored.is_new_generation || (is_suspect && *before->older) ? Keeps::older
+                                                                     : Keeps::replaced;
 }
 
 /// To who has the one before, and so most of this one; else to the leader: it stays.
@@ -163,27 +191,29 @@ void Checkpoints::copy(const Fence& attempt, const StoredCheckpoint& stored) {
   // Users see this as the age of the checkpoint directory.
   const bool keeps_time = saving_.at(attempt).skips_directory && !stored.has_only_outputs;
   const Instant saved_at = keeps_time && before != nullptr ? before->at : posix::wall_clock();
+  const ContentId older = before != nullptr && *before->older ? (*before->older)->tree : "";
   deps_.copies.make_first_copy(
       {job->request, self, {tree}, {}}, preferred,
-      ticket_.guard(
-          [this, was_safe,
-           made = command::Checkpoint{attempt,
-                                      tree,
-                                      replaced,
-                                      {self},
-                                      saved_at,
-                                      {},
-                                      {},
-                                      stored.has_only_outputs,
-                                      stored.has_outputs}](const Result<PeerId>& kept) mutable {
-            const Saving& saving = saving_.at(made.attempt);
-            if (kept.ok()) made.holders.push_back(kept.value());
-            // While the job runs this machine has the newest anyway: the old copy elsewhere is
-            // worth more.
-            const bool suffices_here = !deps_.local.is_ephemeral && !saving.skips_directory &&
-                                       (!was_safe || (saving.is_last && made.tree != made.was));
-            kept.ok() || suffices_here ? record(made) : copy_failed(made, kept.error());
-          }));
+      ticket_.guard([this, was_safe,
+                     made = command::Checkpoint{attempt,
+                                                tree,
+                                                replaced,
+                                                {self},
+                                                saved_at,
+                                                {},
+                                                {},
+                                                stored.has_only_outputs,
+                                                stored.has_outputs,
+                                                choose_older(attempt, *job, stored),
+                                                older}](const Result<PeerId>& kept) mutable {
+        const Saving& saving = saving_.at(made.attempt);
+        if (kept.ok()) made.holders.push_back(kept.value());
+        // While the job runs this machine has the newest anyway: the old copy elsewhere is
+        // worth more.
+        const bool suffices_here = !deps_.local.is_ephemeral && !saving.skips_directory &&
+                                   (!was_safe || (saving.is_last && made.tree != made.was));
+        kept.ok() || suffices_here ? record(made) : copy_failed(made, kept.error());
+      }));
 }
 
 /// The last checkpoint on an ephemeral worker holds up the outcome until a permanent peer has it.
@@ -242,6 +272,17 @@ void Checkpoints::propose(const command::Checkpoint& checkpoint) {
       }));
 }
 
+void Checkpoints::report_to_job(const Fence& attempt, const Status& how) {
+  Saving& saving = saving_.at(attempt);
+  const std::string failure = how.ok() ? "" : how.error().message;
+  if (saving.skips_directory || std::exchange(saving.reported, failure) == failure || how.ok() ||
+      deps_.keeper.level() < wire::to_keeper::Warn::added_in)
+    return;
+  deps_.keeper.send(wire::to_keeper::Warn{
+      attempt, "cannot save the checkpoint, so a restart would lose the work since the last one: " +
+                   failure});
+}
+
 void Checkpoints::finish(const Fence& attempt, const Status& how) {
   Saving& saving = saving_.at(attempt);
   saving.is_under_way = false;
@@ -249,6 +290,7 @@ void Checkpoints::finish(const Fence& attempt, const Status& how) {
   if (!how.ok() && how.error().code == Code::busy && ++saving.disturbed < most_quick_saves)
     return save_after(attempt, save_again_after);
   saving.disturbed = 0;
+  report_to_job(attempt, how);
   const bool is_repeated = saving.skips_directory && troubles_.contains(saving.job);
   std::erase_if(troubles_, [&](const auto& each) {
     return each.first == saving.job || deps_.replicated.known_job(each.first) == nullptr;
@@ -280,6 +322,7 @@ void Checkpoints::applied(const command::Checkpoint& checkpoint) {
   if (std::ranges::count(checkpoint.holders, deps_.local.identity.peer) > 0)
     deps_.trees.pin(placed->job, checkpoint.tree);
   free_unless_needed(placed->job, checkpoint.was);
+  if (!checkpoint.older_was->empty()) free_unless_needed(placed->job, *checkpoint.older_was);
   // The nodes that resume from this checkpoint will not write their earlier output files again.
   const JobRecord& job = *deps_.replicated.known_job(placed->job);
   if (job.description->spec.outputs.empty()) return;
@@ -291,8 +334,8 @@ void Checkpoints::applied(const command::Checkpoint& checkpoint) {
 
 void Checkpoints::free_unless_needed(JobId id, const ContentId& tree) {
   const JobRecord* job = deps_.replicated.known_job(id);
-  if (job != nullptr && job->description->tree != tree &&
-      std::ranges::count(job->checkpoints, tree, &command::Checkpoint::tree) == 0)
+  if (job != nullptr && std::ranges::count(trees_of(*job->description), tree) == 0 &&
+      std::ranges::count(job->checkpoint_trees(), tree) == 0)
     deps_.trees.free(id, {tree}, [] {});
 }
 

@@ -17,8 +17,10 @@
 #include "peer/cluster/links/mesh.h"
 #include "peer/cluster/replicated_state.h"
 #include "peer/execution/checkpoint_snapshot.h"
+#include "peer/execution/keeper_link.h"
 #include "peer/results/tree_copies.h"
 #include "peer/storage/job_trees.h"
+#include "peer/storage/local_attempts.h"
 
 namespace gpl::peer {
 
@@ -37,6 +39,8 @@ class Checkpoints {
     TreeCopies& copies;
     const artifact::ChunkStore& store;
     JobTrees& trees;
+    const LocalAttempts& attempts;
+    KeeperLink& keeper;
     /// Called when the last checkpoint of an attempt is saved, or cannot be.
     std::function<void(const Fence&)> last_saved;
   };
@@ -68,17 +72,22 @@ class Checkpoints {
     /// By path, in how many of these times; the pool's while one is under way.
     std::shared_ptr<std::map<std::string, int>> written = {};
     std::shared_ptr<RewrittenFiles> rewritten = {};
-    std::size_t record_requests = 0;  ///< selects the next trusted peer
-    bool awaits_holder = false;       ///< the last one, on an ephemeral worker
-    Moment started_at = {};           ///< of the latest save
-    Duration scan_time = {};          ///< that it took to store edits
-    Moment directory_due = {};        ///< until then, a session saves only its edits
-    bool skips_directory = false;     ///< the latest save
+    std::size_t record_requests = 0;       ///< selects the next trusted peer
+    bool awaits_holder = false;            ///< the last one, on an ephemeral worker
+    Moment started_at = {};                ///< of the latest save
+    Duration scan_time = {};               ///< that it took to store edits
+    Moment directory_due = {};             ///< until then, a session saves only its edits
+    bool skips_directory = false;          ///< the latest save
+    std::set<std::string> long_open = {};  ///< see CheckpointOrder
+    std::string reported = {};             ///< the failure that the job was last told of
   };
 
   void save_after(const Fence& attempt, Duration pause);
   void take(const Fence& attempt);
   void copy(const Fence& attempt, const StoredCheckpoint& stored);
+  command::Checkpoint::Keeps choose_older(const Fence& attempt, const JobRecord& job,
+                                          const StoredCheckpoint& stored) const;
+  void report_to_job(const Fence& attempt, const Status& how);
   void copy_failed(const command::Checkpoint& checkpoint, const Error& error);
   void record(const command::Checkpoint& checkpoint);
   void record_later(const command::Checkpoint& checkpoint);

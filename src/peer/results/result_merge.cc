@@ -9,6 +9,7 @@
 
 #include "gpl/artifact/checkpoint_paths.h"
 #include "gpl/core/copies.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/session_edits.h"
 #include "gpl/core/text.h"
 #include "peer/base/task_ranges.h"
@@ -155,6 +156,8 @@ class ResultMerger {
   /// An attempt that resumes finds only the checkpoint directory, and so cannot append elsewhere.
   bool starts_again(const wire::ResultFile& later, const wire::ResultFile& earlier) const {
     const auto& checkpoint = query_.job.description->checkpoint;
+    if (*later.stored && *earlier.stored && (*later.stored)->content == (*earlier.stored)->content)
+      return false;
     return later.attempt != earlier.attempt && earlier.size_bytes > 0 &&
            (checkpoint ? !artifact::covers(*checkpoint, later.path)
                        : query_.job.description->spec.batch->has_value());
@@ -197,6 +200,13 @@ class ResultMerger {
     const std::optional<wire::StoredFile>& same = *other.file.stored;
     if (*other.file.was_restarted || starts_again(kept.file, other.file))
       kept.file.was_restarted = true;
+    if (query_.with_earlier && same && starts_again(kept.file, other.file) &&
+        (same->is_declared || !same->holders.empty())) {
+      wire::ResultFile earlier = other.file;
+      earlier.path.insert(0, earlier_prefix(earlier.attempt));
+      earlier.was_restarted = false;
+      add(other.listed_by, earlier);
+    }
     if (kept.file.attempt != other.file.attempt || !stored || !same ||
         stored->content != same->content)
       return;
@@ -447,6 +457,14 @@ std::string summarize_missing(const std::vector<wire::MissingFiles>& missing) {
     messages.push_back("and " + counted(more, "more problem"));
   }
   return joined(messages, "\n");
+}
+
+std::string earlier_prefix(const Fence& attempt) {
+  // The padding makes the names sort by age.
+  constexpr std::size_t digits = 6;
+  std::string number = std::to_string(attempt.attempt.value);
+  number.insert(0, digits - std::min(digits, number.size()), '0');
+  return std::string(wire::earlier_directory) + "/" + number + "/";
 }
 
 }  // namespace gpl::peer

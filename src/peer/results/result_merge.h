@@ -28,6 +28,7 @@ struct ResultQuery {
   std::optional<std::vector<TaskRange>> ended_before = {};
   /// The files are another job's input, so a rerun of only the missing tasks would not help.
   bool is_for_input = false;
+  bool with_earlier = false;  ///< see AskResults
 };
 
 struct ResultSources {
@@ -52,5 +53,8 @@ MergedResults merge_results(const ResultQuery& query, const ResultListings& list
 
 /// Returns the messages of `missing` as one text of bounded length.
 std::string summarize_missing(const std::vector<wire::MissingFiles>& missing);
+
+/// The prefix under which the replaced files of an attempt are listed.
+std::string earlier_prefix(const Fence& attempt);
 
 }  // namespace gpl::peer

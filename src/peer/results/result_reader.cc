@@ -18,6 +18,7 @@
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "peer/results/checkpoint_listing.h"
+#include "peer/results/result_merge.h"
 #include "peer/storage/checkpoint_tree.h"
 
 namespace gpl::peer {
@@ -274,6 +275,10 @@ void ResultReader::list_source(const JobRecord& job, const std::string& below, c
 
 void ResultReader::read(wire::FetchChunks request, bool compress, const Ticket& guard,
                         std::function<void(Result<wire::ChunksAre>)> done) {
+  for (wire::ChunkLocation& location : request.results->value().locations)
+    if (const std::string prefix = earlier_prefix(location.attempt);
+        !*request.results->value().source && location.path.starts_with(prefix))
+      location.path.erase(0, prefix.size());
   const auto wanted = std::make_shared<const wire::ResultChunks>(std::move(**request.results));
   const auto refuse = [&](const char* reason) {
     deps_.local.loop.post(guard.guard([done = std::move(done), reason] {

@@ -61,7 +61,8 @@ std::optional<ResultQuery> ResultSearch::query() {
                      request_.so_far,
                      [this, job](PeerId peer) { return deps_.names.of(peer, *job); },
                      ended_before_,
-                     *request_.only_stored};
+                     *request_.only_stored,
+                     *request_.with_earlier};
 }
 
 void ResultSearch::ask_peers() {

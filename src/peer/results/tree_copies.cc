@@ -54,7 +54,7 @@ void TreeCopies::trees_arrived(const Key& key, const Status& status) {
   const Transfer& transfer = transfers_.at(key);
   if (transfer.fetch.kind == CopyKind::checkpoint) {
     if (job->description->tree != key.second &&
-        std::ranges::count(job->checkpoints, key.second, &command::Checkpoint::tree) == 0)
+        std::ranges::count(job->checkpoint_trees(), key.second) == 0)
       deps_.trees.free(job->id, {key.second}, [] {});
     return finish(key, status);
   }

@@ -153,8 +153,8 @@ void JobTrees::submitted(const JobRecord& job) {
     if (job.submitter.peer == deps_.local.identity.peer || is_held || is_pinned(tree))
       pin(job.id, tree);
   }
-  for (const command::Checkpoint& inherited : job.checkpoints)
-    if (is_pinned(inherited.tree)) pin(job.id, inherited.tree);
+  for (const ContentId& inherited : job.checkpoint_trees())
+    if (is_pinned(inherited)) pin(job.id, inherited);
   if (held == held_.end()) return;
   release_after_pins(held->second.pin);
   held_.erase(held);
@@ -164,7 +164,7 @@ void JobTrees::restore(const ClusterState& restored_state) {
   std::vector<std::pair<JobId, ContentId>> trees;
   restored_state.for_each_job([&](const JobRecord& job) {
     for (const ContentId& tree : trees_of(*job.description)) trees.emplace_back(job.id, tree);
-    for (const command::Checkpoint& saved : job.checkpoints) trees.emplace_back(job.id, saved.tree);
+    for (const ContentId& tree : job.checkpoint_trees()) trees.emplace_back(job.id, tree);
   });
   pinned_.clear();
   of_jobs_.clear();
@@ -190,7 +190,7 @@ void JobTrees::forgotten(JobId job) {
 
 std::set<ContentId> JobTrees::pinned_inputs(const JobRecord& job) const {
   std::set<ContentId> trees = pinned_for(job.id);
-  for (const command::Checkpoint& saved : job.checkpoints) trees.erase(saved.tree);
+  for (const ContentId& tree : job.checkpoint_trees()) trees.erase(tree);
   return trees;
 }
 

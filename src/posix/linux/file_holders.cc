@@ -59,7 +59,7 @@ std::optional<bool> is_open_for_writing(int at, const std::string& path) {
 
 Fd watch_exit(pid_t process) { return open_exit_descriptor(process); }
 
-bool has_died_of_sigkill(int exit_descriptor) {
+std::optional<bool> has_died_of_sigkill(int exit_descriptor) {
   // The first version of struct pidfd_info, which the headers of Debian 12 lack.
   struct PidfdInfo {
     std::uint64_t mask;
@@ -69,9 +69,11 @@ bool has_died_of_sigkill(int exit_descriptor) {
   };
   constexpr std::uint64_t exit_field = 1U << 3U;
   PidfdInfo info{exit_field, 0, {}, 0};
-  return ::ioctl(exit_descriptor, _IOWR(0xFF, 11, PidfdInfo), &info) == 0 &&
-         (info.mask & exit_field) != 0 && WIFSIGNALED(info.wait_status) &&
-         WTERMSIG(info.wait_status) == SIGKILL;
+  if (::ioctl(exit_descriptor, _IOWR(0xFF, 11, PidfdInfo), &info) != 0 ||
+      (info.mask & exit_field) == 0)
+    return std::nullopt;
+  if (!WIFSIGNALED(info.wait_status)) return false;
+  return WTERMSIG(info.wait_status) == SIGKILL ? std::optional(true) : std::nullopt;
 }
 
 }  // namespace gpl::posix

@@ -59,7 +59,7 @@ std::vector<pid_t> descendants_holding(int, const std::string&, pid_t) { return 
 std::optional<bool> is_open_for_writing(int, const std::string&) { return std::nullopt; }
 std::vector<pid_t> own_children() { return {}; }
 Fd watch_exit(pid_t) { return {}; }
-bool has_died_of_sigkill(int) { return false; }
+std::optional<bool> has_died_of_sigkill(int) { return std::nullopt; }
 
 OomScore::OomScore() = default;
 void OomScore::raise() const {}

@@ -99,7 +99,7 @@ void JobDeletion::release_trees(const wire::ForgetJob& request, const Done& done
   std::vector<ContentId> trees;
   if (const JobRecord* job = cluster_.replicated().known_job(request.job)) {
     if (request.everything) trees = trees_of(*job->description);
-    for (const command::Checkpoint& saved : job->checkpoints) trees.push_back(saved.tree);
+    for (const ContentId& tree : job->checkpoint_trees()) trees.push_back(tree);
   }
   if (request.everything) execution_.ended().discard_job(request.job);
   storage_.trees().free(request.job, std::move(trees), ticket_.guard([done] { done(success()); }));

@@ -61,6 +61,7 @@ class RerunAnswer : public AnsweringWith<RerunContext> {
       if (job.checkpoint) {
         job.checkpoint->rerun_of = rerun_.job;
         job.checkpoint->resumes = rerun_.resumes;
+        job.checkpoint->generation = Generation::latest;
       } else if (*rerun_.resumes) {
         return refuse(Error{Code::invalid, "the job has no --checkpoint. Omit --resume"});
       }

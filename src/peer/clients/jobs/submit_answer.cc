@@ -129,9 +129,11 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
   bool check_checkpoint_origin(const ClusterState& state) {
     if (!asked_.job.checkpoint) return true;
     CheckpointWish& wish = *asked_.job.checkpoint;
-    wish.is_given = std::ranges::any_of(*asked_.job.spec.inputs, [&](const JobInput& input) {
-      return artifact::covers(wish, input.name) || wish.folder.starts_with(input.name + "/");
-    });
+    wish.is_given =
+        !*wish.is_pattern &&
+        std::ranges::any_of(*asked_.job.spec.inputs, [&](const JobInput& input) {
+          return artifact::covers(wish, input.name) || wish.folder.starts_with(input.name + "/");
+        });
     if (!*wish.resumes && state.find_job(*wish.rerun_of) == nullptr) {
       wish.rerun_of = JobId{};
       return true;
