@@ -22,7 +22,7 @@ For the size limit, see LIMITS in *gpl*(1).
 
 Paths and patterns are relative to the current directory, not to the job file. A leading
 ~/ stands for your home directory in the program of *command*, and in *data*, *stage*,
-*each_line*, *grid_file*, *env_file*, *output_dir* and *launcher*. It is not expanded in the command's
+*each_line*, *each_file*, *grid_file*, *env_file*, *output_dir* and *launcher*. It is not expanded in the command's
 arguments.
 
 Repeatable options, whose keys take a list, are added to those in the file.
@@ -104,7 +104,7 @@ is false in a job file or in Python turns its default off. These defaults are sk
 - Those that need a missing option, such as *retry_on* without *retries*.
 - *stage* paths in another part of the project that do not exist.
 - In a local run, those for the queue, such as *retries*, *priority* and *checkpoint*.
-- For a batch script, *cpus*, *array*, *each_line*, *grid*, *grid_file*,
+- For a batch script, *cpus*, *array*, *each_line*, *each_file*, *grid*, *grid_file*,
   *nodes*, *no_stage* and *tty*.
 - For a call from Python, *no_stage*. For an actor, also *retries*.
 - For all calls and actors, *image*, *checkpoint* and *checkpoint_every*.

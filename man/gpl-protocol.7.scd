@@ -138,7 +138,8 @@ disk usage, relayed and sparse links, port tests, *vote*, refunds of downtime, *
 *--update-timeout*, overlapping moves of replicas, warnings to jobs, the loop's delay,
 the GPU idle limit, log keys, proofs of checkpoints, jobs that are assigned ahead, and streamed values of calls.
 
-Level 5 adds job layouts, *--same-path*, copies of the edits in sessions, a record of spawned calls in the history, and
+Level 5 adds layered inputs, files for each task, patterns and generations of checkpoints,
+job layouts, *--same-path*, copies of the edits in sessions, a record of spawned calls in the history, and
 the status of a peer that is restored or has not caught up.
 
 A released message keeps its number, and a released struct keeps its fields. A new
@@ -385,9 +386,11 @@ Final response
 	listings. It does not verify the name and never uses it for authorization. On the
 	Unix socket, the peer ignores _user_ and gets the user from the kernel.
 
-*1 ask chunks* (chunks...)
+*1 ask chunks* (chunks...,
+upload bytes@5)
 	Asks which of these chunks (32-byte IDs) are missing from the peer's store.
 	Response: chunks missing.
+	A request without chunks is refused, as by a full peer, unless _upload bytes_ would fit.
 
 *2 put chunks* (bundle, file@3, index@3)
 	Uploads up to 4096 chunks of at most 4 MiB in total. The bundle starts with one
@@ -505,7 +508,8 @@ description?@4, secrets...@4, replaced paths...?@4, packages@4)
 	request: the command is terminated and no more responses are sent. It also cancels
 	a follow, follow attempt, wait for, watch routes or open tunnel.
 
-*20 ask results* (job, task?, attached, so far, tasks?@3, only stored@3, source@4)
+*20 ask results* (job, task?, attached, so far, tasks?@3, only stored@3, source@4,
+below@5, with earlier@5)
 	Lists the job's stored output files. Response: results, once the job has ended and
 	its files are known. With _so far_, the response is immediate and includes the
 	files of running attempts. The peer waits 5 seconds for an unreachable peer that
@@ -513,6 +517,8 @@ description?@4, secrets...@4, replaced paths...?@4, packages@4)
 	range. With _only stored_, a peer lists at once what it has collected.
 	With _source_, the response lists the job's submitted tree instead, including its
 	directories. A machine with the role worker may not request it.
+	_Below_ limits a source to one path. _With earlier_ adds the versions that a resumed
+	attempt has replaced, below gpl-earlier.
 
 *21 fetch file* (job, task, path, offset, size bytes, only digest@4)
 	Reads up to _size bytes_, at most 1 MiB, of one output file. Response: file piece.
@@ -752,8 +758,10 @@ description?@4, secrets...@4, replaced paths...?@4, packages@4)
 	_Exit code_ is the status that the command should exit with: 2 for an invalid
 	request, otherwise 125. _Message_ is for display.
 
-*3 chunks missing* (chunks...)
+*3 chunks missing* (chunks...,
+free bytes@5)
 	At most 100,000 chunks, without duplicates.
+	_Free bytes_ is set if the request had no chunks.
 
 *4 tree kept* (tree)
 	_Tree_ is the tree's ID: the BLAKE2b-256 of its manifest.
@@ -1080,13 +1088,16 @@ may journal output@4)
 *14 retire* ()
 	The keeper exits once it has no live attempt. There is no response.
 
-*15 staged* (attempt, why not, can be shared, lower, errno value)
+*15 staged* (attempt, why not, can be shared, lower, errno value,
+tree@5, remark@5, has upper@5)
 	The response to needs files. The files are in _.staged-EPOCH.ATTEMPT.TASK_, beside
 	the attempt directories, unless _why not_ gives an error. _Can be shared_ allows
 	later attempts to reuse the files if this one does not change them. _Lower_
 	instead names a directory to use as the lower layer of an overlay; if the mount
 	fails, the keeper requests the files again. A nonzero _errno value_ means that
 	staging may succeed later.
+	_Tree_ is set if the attempt has a tree of its own. _Remark_ goes to its standard error.
+	With _has upper_, the staged directory becomes the upper layer over _lower_.
 
 *16 take copy* (attempt, tree)
 	The attempt has ended, its output files were moved out of _work_, and the
@@ -1381,7 +1392,8 @@ encoded like a message. The field _at_ is the time at which the command was crea
 	Cancels the job with this request key, or refuses its submission if that arrives
 	later.
 
-*17 checkpoint* (attempt, tree, was, holders..., at, is deleted@4, is inherited@4, has only outputs@4, has outputs@4)
+*17 checkpoint* (attempt, tree, was, holders..., at, is deleted@4, is inherited@4, has only outputs@4, has outputs@4,
+keeps@5, older was@5, older?@5)
 	The task's next attempt starts with _tree_. The command is refused unless the
 	attempt is in progress and the previous tree is _was_. _Is deleted_ and _is inherited_
 	are used only in snapshots. With _has only outputs_, the task is a node that still
@@ -1389,6 +1401,8 @@ encoded like a message. The field _at_ is the time at which the command was crea
 	propose only a tree that the job already has. It sends *record checkpoint* first.
 	A session that was submitted at level 5 also saves its edits with this command. With
 	_has only outputs_, its tree holds nothing else, and it needs no checkpoint wish.
+	_Keeps_ selects the previous generation: nothing, replaced or older. The state records it in
+	_older_. Peers free the tree _older was_ unless the job still has it.
 
 *18 give up peer* (peer, at)
 	Records a user's request to remove a peer. It is refused unless the peer is down.
@@ -1721,12 +1735,14 @@ time limit?, priority, nodes, is array, task limit?, wait, tasks..., details?)
 *handed attempt* (attempt, output bytes, has files)
 	_Output bytes_ counts both streams. _Has files_ means that the attempt has a manifest.
 
-*task results* (has output, has files, has declared files, holder@3)
+*task results* (has output, has files, has declared files, holder@3,
+size class@5)
 	What an attempt left on its peer. The files are durable there before the end is
 	reported. The state records these flags, the assignment and the peer for the last
 	attempt of each task that started or was lost.
 	_Holder_ is the peer that accepted an ephemeral worker's hand over. The state records
 	it in place of that worker.
+	The files have at least 4 MiB in _size class_ 1, and 16 times as much in each further one.
 
 *position* (task, attempt, stream, offset)
 	_Attempt_ is an attempt number. Streams: out, err.
@@ -1750,7 +1766,8 @@ time limit?, priority, nodes, is array, task limit?, wait, tasks..., details?)
 max failures?, has lines, priority, after..., held, allow pending, checkpoint?,
 submitted by@3, services...@3, notify@3, notifies@3, preemptible@3, assigns ahead@4,
 parent@4, gpu idle limit?@4,
-builds for@4, parent task@4)
+builds for@4, parent task@4,
+line use@5, continues@5)
 	_Tree_ is the ID of a committed tree, or "". On loss: wait, retry, fail,
 	restart@3. _Has
 	lines_ means that _.gpl/lines_ in the tree has one line for each task. See
@@ -1761,6 +1778,8 @@ builds for@4, parent task@4)
 	is the client's *GPL_JOB_ID*, or 0. It is ignored unless it is an earlier job.
 	An administrator's job with a shared directory gets the owner and _submitted by_ of its
 	parent, if it arrives with the _submitted by_ @PEER and the parent is assigned to PEER.
+	_Line use_ is argument, file or chunk. _Continues_ is the array of which the job repeats
+	some tasks.
 
 *job spec* (command..., name, env..., stage..., staging, folder, outputs..., pass stdin,
 secrets..., time limit?, calls?, terminal?, data..., inputs...@3, umask?@3,
@@ -1815,18 +1834,32 @@ has newer steps@4)
 *batch labels* (partition, account, qos, comment)
 	For listings. Each has at most 1,024 bytes.
 
-*job input* (job, path, name, tasks?@4)
+*job input* (job, path, name, tasks?@4,
+layers...@5, omitted layers...@5, is whole@5, is by task@5)
 	The output file or directory _path_ of an earlier job, to be staged at _name_. Both
 	are relative paths of at most 4,096 bytes. The job must be among _after_. A job has
 	at most 100 inputs. The worker adds them to the tree, and sends its keeper a
 	description without inputs. _Tasks_ limits the input to the files of that range.
+	The files are placed on _layers_, whose jobs must be among _after_ too. _Omitted layers_ are
+	only compared, for a warning. _Is by task_ gives each task the files of its counterpart.
 
-*checkpoint* (attempt, tree, was, holders..., at, is deleted@4, is inherited@4, has only outputs@4, has outputs@4)
+*checkpoint* (attempt, tree, was, holders..., at, is deleted@4, is inherited@4, has only outputs@4, has outputs@4,
+keeps@5, older was@5, older?@5)
 	The command of the same name.
 
-*checkpoint wish* (folder, every, rerun of@4, resumes@4, is given@4)
+*older* (attempt, tree, holders..., at)
+	The previous generation of a checkpoint.
+
+*input layer* (job, path, name, tasks?, is source, shares task numbers, redone by...)
+	Submitted or output files beneath a job input, without the tasks that the jobs in
+	_redone by_ have repeated.
+
+*checkpoint wish* (folder, every, rerun of@4, resumes@4, is given@4,
+is pattern@5, generation@5)
 	With _resumes_, the job inherits the newest checkpoints along the chain of _rerun of_.
 	_Is given_ means that an input from another job fills the directory.
+	With _is pattern_, _folder_ is a glob or a dot, and a checkpoint has only the changes.
+	_Generation_ is latest, previous or unsaved.
 
 *stop options* (grace?, signal, lead, target)
 	_Signal_, unless it is 0, is sent _lead_ before SIGTERM. _Target_ is usual, or in a batch
@@ -1891,7 +1924,7 @@ for, serves uv@3, activation@3, os@3, has import hook@4)
 	directory.
 
 *data set* (kind, name, tree, size)
-	Kinds: folder, data, python, arguments.
+	Kinds: folder, data, python, arguments, task files@5.
 
 *held data* (set, peer, used at, pinned)
 
@@ -2156,12 +2189,15 @@ is deadlocked@4)
 *remedy* (change, now, effort)
 
 *result file* (task, path, size, mode, mtime, is link, is folder, attempt, stored?@3,
-was restarted@4, directory@4) _(+)_
+was restarted@4, directory@4,
+is removed@5, is unfinished@5) _(+)_
 	_Mtime_ is in nanoseconds since 1970. If two files have the same path, the one
 	from the later attempt is used. _Stored_ is nil for a file without a manifest.
 	_Was restarted_ marks a path outside the job's checkpoint directory that an earlier
 	attempt also wrote.
 	A client downloads the files of a grid's task into _directory_.
+	Between peers, _is removed_ marks a staged path that the attempt deleted.
+	_Is unfinished_ tells a client that the array task has not succeeded.
 
 *stored file* (content, holders..., use, is declared, is from checkpoint, unavailable)
 	_Content_ is the concatenated IDs of the file's chunks, or a link's target. Uses:

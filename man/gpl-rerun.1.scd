@@ -26,15 +26,15 @@ rerun tasks of _JOB_.
 In the directory where you submitted the job, the new job gets the current files, *--data*
 paths, Python environment and secrets. You can therefore fix a script and rerun the failed
 tasks. Project defaults, job files, environment
-files, the list of *--each-line* and #SBATCH lines are not read again. Uploads from outside the
+files, the lists of *--each-line* and *--each-file*, and #SBATCH lines are not read again. Uploads from outside the
 project need the same permission as for *gpl run*. So does a tracked link, unless you have
 uploaded through it from this machine with gpl 0.4.0 or later, and its target is unchanged;
 see *gpl-job*(5).
 
 Inputs from other jobs (*--data* _JOB_:_PATH_) are fetched again, even if those jobs failed.
 The rerun is rejected if such a job is no longer in the cluster's history, and fails if its
-files were deleted, also with *--as-it-was*. It uses the files of the original _JOB_, even if
-that job is rerun too.
+files were deleted, also with *--as-it-was*. If _JOB_ is rerun in the same command, the
+input has its new files, and those of the tasks that had succeeded.
 
 The new job gets the original files in any other directory, for another user's job, and
 for a Python function. *gpl rerun* reports which files it used. Secrets are deleted when a
@@ -51,7 +51,7 @@ arrays are submitted. *SLURM_ARRAY_TASK_COUNT*, *SLURM_ARRAY_TASK_MIN* and
 *SLURM_ARRAY_TASK_MAX* still describe the original array.
 
 The new array has only the selected tasks. To pass the files of all tasks to another job,
-download both arrays with *gpl get* and use *--data DIRECTORY*.
+use *--data* _NEW_+:_PATH_.
 
 # CHANGING THE JOB
 
@@ -99,7 +99,16 @@ Change the options that only services have with *gpl-serve*(1).
 	Start each task from its newest checkpoint: that of _JOB_, or else of the job that _JOB_
 	reran, and so on. The *--out* files that it holds become results of the new job too.
 	Without any checkpoint, the job starts as _JOB_ did. The rerun is rejected if the
-	checkpoint was lost. _JOB_ must have *--checkpoint*.
+	checkpoint was lost. If _JOB_ had no *--checkpoint*, pass one: the new job starts with
+	the matching output files.
+
+*--generation* _WHICH_
+	With *--resume*, *previous* takes the checkpoint before the *latest* one, for example
+	after a torn save. *unsaved* adds the newer files that the job left on its machine, which
+	must be reachable. After a crash, those may be incomplete.
+
+*--append*
+	Add the arguments after *--* to the job's command, instead of replacing it.
 
 *--as-it-was*
 	Use the original files and Python environment, even in the job's own directory.

@@ -208,7 +208,8 @@ warning. A default of the project does not.
 
 	*each*, for arrays: each task starts as soon as the task of _JOB_ with the same number
 	has succeeded, and fails to start if that task fails. A task without such a counterpart
-	is treated as with *ok*. It cannot be combined with *--data* from the same _JOB_.
+	is treated as with *ok*. With *--data* _JOB_:_PATH_, each task gets only the files of
+	its counterpart.
 
 *--allow-pending*
 	Queue the job even if no current machine can run it, so that it starts when a suitable
@@ -243,6 +244,17 @@ These options need a cluster. See ARRAYS.
 	tasks keep their numbers. If that would need more than 1,000 gaps, the blank lines
 	become tasks that succeed without running the command. Spaces are kept; a trailing one
 	causes a warning. See TEXT FILES in *gpl*(1).
+
+*--each-file* _PATTERN_
+	Run one task for each file or directory that matches the glob. A task gets only its own.
+	See FILES FOR EACH TASK.
+
+*--chunk* _N_
+	Give each task up to _N_ consecutive numbers of *--array*. *{first}* and *{last}* are
+	replaced as in a grid, and also in *--out*. The tasks are numbered from 0.
+
+*--skip-existing*
+	With *--each-file*, *--chunk* or a grid, skip the tasks whose *--out* files are here.
 
 *--grid* _NAME_=_VALUES_
 	Run one task for each value, which replaces *{*_NAME_*}* in the command. If the option
@@ -317,6 +329,11 @@ start with ../ or be absolute paths inside the project.
 	Files that *--out* has already downloaded count too. This form needs a cluster. A job
 	with *--no-stage* does not see the files.
 
+	That form has the files that _JOB_ wrote, and the job's output has a warning if the
+	directory had more. _JOB_+:_PATH_ has the whole directory as _JOB_ left it: also its
+	unchanged files, and those of the jobs that it resumed or repaired with *gpl rerun*. It
+	lacks the files of *--each-file*, and for several tasks of a grid the unchanged ones.
+
 	The new job is queued at once, as if with *--after* _JOB_. Your own *--after* for
 	_JOB_ replaces that condition. If _JOB_ has already ended without success, *gpl*
 	prints a warning and uses its files. The worker fetches the files from the machines
@@ -343,6 +360,7 @@ start with ../ or be absolute paths inside the project.
 
 *--checkpoint* _DIR_
 	Preserve the job's directory _DIR_ across attempts and machines. Needs a cluster.
+	_DIR_ may be a dot or a glob, for the matching files that the job has changed.
 	See CHECKPOINTS.
 
 *--checkpoint-every* _DUR_
@@ -575,6 +593,26 @@ When a machine is lost permanently, all its unreported tasks are lost. That is u
 seconds of work per slot, which can be hundreds of short tasks. *gpl status* shows the
 count, but it is not known which of them had started. *--on-loss retry* reruns lost tasks
 automatically, and *gpl rerun --failed* does so on request.
+
+# FILES FOR EACH TASK
+
+*--each-file* takes a glob as described under OUTPUT FILES, except that names with a leading dot
+match only if it spells one. The matches are sorted by their bytes and numbered from 0;
+*--array* selects among them. They must lie in the project, or behind a link in it. Ignore
+rules and the staging limit do not apply to them, and *gpl get --source* omits them.
+
+For _in/a.avi_, *{}* is that path, *{dir}* is _in_, *{name}* is _a.avi_ and *{stem}* is _a_. They
+are replaced in the command and in *--out*, with the quoting of GRIDS. All but *{}* are replaced
+in *--env* too. A command without any gets the path as its last argument. The path is also in
+*GPL_TASK_FILE*.
+
+The directory before the first placeholder of *--out* exists in each task. Two files for which
+*--out* gives the same path are refused. In the download, a placeholder matches any name.
+
+*--skip-existing* skips a task if each *--out* with a placeholder has a file here. Times are not
+compared. A file does not count if it was downloaded on this machine from a task that had not
+succeeded. No task gets these files. The remaining tasks keep their numbers, unless that needs
+more than 1,000 gaps. If none remains, *gpl* submits no job and exits with 0.
 
 # GRIDS
 
@@ -1086,9 +1124,20 @@ attempt that is lost in an orderly shutdown is saved too; see *gpl-worker*(1). O
 changes are transferred. The previous copy is kept until the new one is complete on both
 machines. An empty _DIR_ never replaces a checkpoint.
 
+With a dot, the checkpoint has everything that the job has created, changed or deleted in its
+copy of the project, except for _.git_. With a glob that contains \* or ?, it has the changes
+that match. They are restored on top of the job's files, so *gpl rerun --resume* still takes
+your edited code.
+
+Until the job succeeds, the _previous generation_ is kept too: the checkpoint before the last
+change to anything but logs. An attempt that fails within 10 minutes, and before a periodic
+save, does not displace it. It gets no new copy if a machine is lost. See *--generation* in
+*gpl-rerun*(1).
+
 The next attempt (*--retries*, *--on-loss*) finds the checkpoint in _DIR_ on any
 machine, and so does *gpl rerun --resume*. *gpl get* downloads it. *gpl status* _JOB_ shows
-when and where it was saved, or why saving failed.
+when and where it was saved, or why saving failed. A failed periodic save also causes a warning in
+the job's output.
 
 A resumed job has the same absolute path as before on the same machine. On another one, it
 has that path if the worker can mount the copy; see ABSOLUTE PATHS. Otherwise *gpl* warns if
@@ -1103,23 +1152,30 @@ therefore remain results if the attempt is lost. The next attempt has them only 
 _.gpl/outputs_, and a file that it writes replaces the earlier one of that name. Keep a file to
 which the job appends in _DIR_; *gpl* warns if an attempt replaces an earlier attempt's file with
 other contents, except for model, image and similar files that are always written whole.
+The earlier versions stay available with *gpl get* _JOB_ *gpl-earlier*.
 
 Each copy represents one point in time. *gpl* waits for files that are open for writing,
 and starts over if a file changes. It also waits until the job has paused its writing for 5
-seconds, or a quarter of the interval if that is less, but at most 40 seconds. A file of up to 256 MiB that stays open or keeps
-growing for 20 seconds is treated as a log and copied as it is, unless it has shrunk. No
+seconds, or a quarter of the interval if that is less, but at most 40 seconds.
+A _log_ is a file whose saved version is a prefix of it, and is copied at any size without
+waiting. Another file that stays open for 20 seconds is copied as it is, unless it has shrunk.
+Above 256 MiB, it replaces a checkpoint only if it is still open at the next save. No
 periodic copy is made once the job has been signalled to stop.
 
 A save that SIGKILL cuts short does not count, nor does one during which SIGTERM kills the
 command. A wrapper such as *torchrun* turns the kill into a failure. *gpl* recognizes it if the
 last 4 KiB of the output report it, if the kernel killed a process for lack of memory in the last
-20 seconds, or, from Linux 6.15, by the exit status of the process that was writing. The save's files become output files below _gpl-interrupted_, and the checkpoint consists of the
+20 seconds, or, from Linux 6.15, by the exit status of the process that was writing. On earlier
+kernels, a process that dies with a file that it has been writing for half a second counts as
+killed if the job fails within a minute. The kill is dated by that process's death, and no
+periodic copy is made meanwhile. With a dot or a glob, the last checkpoint stays as it is.
+Otherwise the save's files become output files below _gpl-interrupted_, and the checkpoint consists of the
 previous one and the remaining files. Such a save comprises the files that were written under
 their final names after the signal to stop and within 30 seconds of the kill, or within 10
 seconds of an unannounced kill, and
 those that preceded them by at most 5 seconds. A rename completes the renamed file, and the closed
-files beside and below it. Logs (_log_, _\*.log_, _\*.csv_, _\*.jsonl_, _\*tfevents\*_) always
-count. On macOS, and beyond 1,024 directories or 100,000 files, *gpl* uses modification times,
+files beside and below it. Logs always count. So do files named _log_, _\*.log_, _\*.csv_,
+_\*.jsonl_ or _\*tfevents\*_, unless they have shrunk. On macOS, and beyond 1,024 directories or 100,000 files, *gpl* uses modification times,
 which is less exact. A save that fails in any other way is copied as it is.
 
 If no second machine accepts the copy, the first checkpoint and the one at the end of an
@@ -1133,7 +1189,8 @@ directory.
 
 The output files of a job are the files and symbolic links anywhere in its copy that were
 created or changed after the command started. Changes are detected by ctime, so a change
-that preserves the size and modification time is also found. Directories themselves,
+that preserves the size and modification time is also found. So are the files of a renamed
+directory. Directories themselves,
 sockets, FIFOs and Python's \_\_pycache\_\_ directories are not included.
 
 A symbolic link whose target is an absolute path inside the job's copy is saved as a

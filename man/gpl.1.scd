@@ -391,7 +391,8 @@ Dependencies (*--after*)
 
 Inputs from other jobs (*--data* _JOB_:_PATH_)
 	Workers fetch 100 per job, and the client downloads any others. Each path and name can
-	have 4,096 bytes.
+	have 4,096 bytes. _JOB_+:_PATH_ can combine 200 sets of files, which is a chain of
+	about 100 jobs.
 
 Nodes (*--nodes*) and ranks per node (*--ranks-per-node*)
 	256 each.
@@ -455,7 +456,10 @@ Open and waiting connections
 
 Files staged by default
 	1 GiB, not counting holes in sparse files, and 100,000 files. Paths given to *--stage*
-	or *--data* do not count.
+	or *--data* do not count, nor do unchanged files that a job has delivered.
+
+Tasks of *--each-file* and *--chunk*
+	1,000,000.
 
 Files of the project outside the current directory
 	5,000 files and 100 MiB; see STAGING in *gpl-run*(1).
@@ -670,7 +674,8 @@ Absolute paths
 
 Checkpoints
 	gpl recognizes an interrupted save only by file times, and only after SIGKILL. Part of
-	such a save can replace the previous one, and a recent complete save can be left out.
+	such a save can become the latest checkpoint, and a recent complete save can be left out.
+	*gpl rerun --resume --generation previous* takes the one before.
 	Write each save outside the checkpoint directory, and rename it into place as one file.
 
 Python calls
