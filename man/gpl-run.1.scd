@@ -1130,7 +1130,7 @@ that match. They are restored on top of the job's files, so *gpl rerun --resume*
 your edited code.
 
 Until the job succeeds, the _previous generation_ is kept too: the checkpoint before the last
-change to anything but logs. An attempt that fails within 10 minutes, and before a periodic
+change to anything but logs and much smaller files. An attempt that fails within 10 minutes, and before a periodic
 save, does not displace it. It gets no new copy if a machine is lost. See *--generation* in
 *gpl-rerun*(1).
 
@@ -1168,9 +1168,9 @@ last 4 KiB of the output report it, if the kernel killed a process for lack of m
 20 seconds, or, from Linux 6.15, by the exit status of the process that was writing. On earlier
 kernels, a process that dies with a file that it has been writing for half a second counts as
 killed if the job fails within a minute. The kill is dated by that process's death, and no
-periodic copy is made meanwhile. With a dot or a glob, the last checkpoint stays as it is.
-Otherwise the save's files become output files below _gpl-interrupted_, and the checkpoint consists of the
-previous one and the remaining files. Such a save comprises the files that were written under
+periodic copy is made meanwhile.
+The save's files become output files below _gpl-interrupted_, and the checkpoint consists of the
+previous one and the remaining files. With a dot or a glob, it stays the previous one. Such a save comprises the files that were written under
 their final names after the signal to stop and within 30 seconds of the kill, or within 10
 seconds of an unannounced kill, and
 those that preceded them by at most 5 seconds. A rename completes the renamed file, and the closed
@@ -1183,7 +1183,7 @@ attempt are still saved, on one machine. Others are skipped.
 
 Each array task has its own checkpoint. So does each node of a multi-node job; a node
 without one gets that of node 0, and saves only its *--out* files until it changes the
-directory.
+directory. With a dot or a glob, each node gets the changes of node 0 and then its own.
 
 # OUTPUT FILES
 

@@ -49,7 +49,6 @@ _MOUNT_OVERLAY = "mount -t overlay -o lowerdir=lower,upperdir=upper,workdir=work
 _PROBES = {
     "other_users": ("the right to act as other users",
                     "touch file; chown 54321:54321 file; setpriv --reuid=65534 --regid=65534 --clear-groups true"),
-    "pidfd_exit_status": ("Linux 6.15", 'printf "%s\\n" 6.15 "$(uname -r)" | sort -CV'),
     "chroot": ("chroot", "chroot / true"),
     "device_nodes": ("device nodes", "mknod null c 1 3; echo > null"),
     "fuse": ("FUSE mounts", "mkdir disk; unshare -m mount -i -t fuse -o fd=9,rootmode=40000,user_id=0,group_id=0 "

@@ -146,8 +146,7 @@ def test_a_save_does_not_count_if_a_wrapper_hides_its_kill_for_lack_of_memory(gp
 
 @pytest.mark.parametrize("wrapper, pause", [
     (["sh", "-c", '"$@" || exit 1', "sh"], 0),
-    pytest.param([PYTHON, "-c", "import subprocess, sys; sys.exit(subprocess.call(sys.argv[1:]) != 0)"], 1,
-                 marks=needs("pidfd_exit_status")),
+    ([PYTHON, "-c", "import subprocess, sys; sys.exit(subprocess.call(sys.argv[1:]) != 0)"], 2),
 ], ids=["reported", "silent"])
 def test_a_save_does_not_count_if_a_wrapper_hides_its_kill(start, wrapper, pause):
     done = start()("run", "--checkpoint", "ckpt", "--retries", "2", "--", *wrapper, PYTHON, "-c", SAVER,

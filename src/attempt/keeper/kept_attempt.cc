@@ -367,11 +367,11 @@ void KeptAttempt::record_unfinished_save() {
   if (!recorded.ok()) note(recorded.error().message);
   if (paths.empty()) return;
   const std::string effect =
-      *order().description.checkpoint->is_pattern
-          ? ". Unless it was only appending, its changes since the last checkpoint "
-            "(--checkpoint-every) are left out"
-          : std::string(". That save is left out of the checkpoint, and moved to ") +
-                AttemptFolder::interrupted_directory + "/, except for files that have only grown";
+      std::string(". That save is left out of the checkpoint, and moved to ") +
+      AttemptFolder::interrupted_directory + "/, except for files that have only grown" +
+      (*order().description.checkpoint->is_pattern
+           ? ". The job then resumes from its last periodic save (--checkpoint-every)"
+           : "");
   tell_user("the job was killed while it may have been saving " +
             printable(relative_path(paths.front())) +
             (paths.size() > 1 ? " and " + counted(paths.size() - 1, "other file") : "") + effect +

@@ -39,7 +39,8 @@ void SaveHistory::found(const std::string& path, Moment now) {
 
 bool SaveHistory::has_outlasted_save(const std::string& path) const {
   const auto file = files_.find(path);
-  return file != files_.end() && file->second.has_outlasted_save;
+  return file != files_.end() && (file->second.closed_at ? file->second.has_outlasted_save
+                                                         : file->second.began_at < saved_at_);
 }
 
 void SaveHistory::renamed_to(const std::string& path, Moment now) {

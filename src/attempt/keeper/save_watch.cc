@@ -154,20 +154,23 @@ void SaveWatch::forget_below(const std::string& path) {
 void SaveWatch::take(const posix::FileEvent& event) {
   using Kind = posix::FileEvent::Kind;
   const std::string path = directories_.at(event.watch) + event.name;
-  if (!is_relevant(path, event.is_directory) || !is_complete_) return;
+  if (!is_relevant(path, event.is_directory)) return;
+  if (event.kind == Kind::renamed) kills_.note_rename();
+  if (event.kind == Kind::closed) kills_.note_close(path, [&] { return log_test()(path); });
+  if ((event.kind == Kind::created || event.kind == Kind::modified) && !event.is_directory &&
+      !is_log_name(path))
+    kills_.note_write(work_.get(), path);
+  if (!is_complete_) return;
   switch (event.kind) {
     case Kind::created:
     case Kind::modified:
       event.is_directory ? watch_below(path + "/", true) : history_.modified(path, loop_.now());
-      if (!event.is_directory && !is_log_name(path)) kills_.note_write(work_.get(), path);
       break;
     case Kind::closed:
       history_.closed(path, loop_.now());
-      kills_.note_close(path, [&] { return log_test()(path); });
       break;
     case Kind::renamed:
       history_.renamed_to(path, loop_.now());
-      kills_.note_rename();
       if (event.is_directory) watch_below(path + "/", false);
       break;
     case Kind::gone:
@@ -210,7 +213,8 @@ std::vector<std::string> SaveWatch::unfinished_by_times(const Interruption& inte
   if (interruption.kind == Interruption::Kind::terminated) return {};
   constexpr Duration save_window = seconds(30);
   const Moment now = loop_.now();
-  Duration age = std::max(save_window, now - interruption.stopping_since.value_or(now));
+  Duration age = std::max(now + save_window - interruption.at,
+                          now - interruption.stopping_since.value_or(now));
   // A job saves before it asks to be requeued. The margin covers the rounding of the clocks.
   if (interruption.requeued_at)
     age = std::min(age, now - (*interruption.requeued_at + milliseconds(3)));

@@ -23,6 +23,10 @@ Status validate_checkpoint(const JobDescription& job) {
   if (!job.checkpoint) return success();
   if (*job.checkpoint->generation != Generation::latest && !*job.checkpoint->resumes)
     return invalid_job("generation: requires --resume");
+  // The other nodes would combine their newer files with the saved ones of node 0.
+  if (*job.checkpoint->generation == Generation::unsaved && *job.checkpoint->is_pattern &&
+      is_gang(job))
+    return invalid_job("generation: with --nodes, only a directory can resume from unsaved files");
   if (!lies_in_a_folder(job.checkpoint->folder) &&
       !(*job.checkpoint->is_pattern && job.checkpoint->folder == "."))
     return invalid_job("checkpoint: " + before_nul(job.checkpoint->folder) +

@@ -47,8 +47,9 @@ class CheckpointSnapshot {
 
   Result<StoredCheckpoint> run(attempt::InterruptedSave cut) {
     if (order_.skips_directory) return save_only_edits();
-    if (!order_.has_ended &&
-        posix::exists_at(folder_.descriptor(), attempt::AttemptFolder::doubt_name).value_or(false))
+    const bool is_doubtful =
+        posix::exists_at(folder_.descriptor(), attempt::AttemptFolder::doubt_name).value_or(false);
+    if (is_doubtful && !order_.has_ended)
       return Error{Code::busy, "a process of the job died while it was saving"};
     if (*wish_.is_pattern && staged_.tree() == nullptr)
       return Error{Code::io, "the list of the job's staged files is no longer stored"};
@@ -59,15 +60,15 @@ class CheckpointSnapshot {
     const artifact::Manifest& before = loaded.ok() ? loaded.value() : none;
     CheckpointWriters writers(order_, work_, staged_, before);
     std::erase_if(cut.paths, [&](const std::string& path) { return writers.is_log(path, true); });
-    // The other changes may depend on the torn files, so the last checkpoint stays.
-    if (*wish_.is_pattern && !cut.paths.empty()) return save_only_outputs();
     if (Status moved = folder_.set_aside(cut.paths, layout_); !moved.ok())
       return moved.error().code == Code::not_found ? save_only_outputs() : moved.error();
+    // The other changes may depend on the torn files, so the last checkpoint stays.
+    if (*wish_.is_pattern && !cut.paths.empty()) return save_only_outputs();
     const Result<ChangedFiles> files = list();
     if (!files.ok())
       return files.error().code == Code::not_found ? save_only_outputs() : files.error();
     if (files.value().entries.empty() && files.value().removed.empty() &&
-        !(*wish_.is_pattern && has_own))
+        !(*wish_.is_pattern && (has_own || !staged_changes().empty())))
       return save_only_outputs();
     if (!loaded.ok() && !cut.paths.empty()) return loaded.error();
     if (writers.is_saving(files.value().entries)) return disturbed();
@@ -83,36 +84,58 @@ class CheckpointSnapshot {
     keep_whole_files(before, !cut.paths.empty(), written);
     const bool is_new = compare_with(before, writers);
     Result<StoredCheckpoint> stored = commit(intake.value(), false);
-    if (stored.ok()) stored.value().is_new_generation = is_new;
+    if (!stored.ok()) return stored;
+    stored.value().is_new_generation = is_new;
+    stored.value().is_doubtful = is_doubtful;
     return stored;
   }
 
  private:
-  /// Tells the keeper which files are logs, and returns whether any other one has changed.
+  /// Tells the keeper which files are logs, and returns whether the others make a new generation.
   bool compare_with(const artifact::Manifest& before, const CheckpointWriters& writers) const {
-    bool has_changed = std::ranges::any_of(before.entries, [&](const artifact::TreeEntry& entry) {
-      return artifact::covers(wish_, entry.path) && !saved_.contains(entry.path);
-    });
     std::set<std::string> logs;
     for (const auto& [path, entry] : saved_) {
       const artifact::TreeEntry* was = before.find(path);
-      const bool is_same =
-          was != nullptr && was->chunks == entry.chunks && was->link_target == entry.link_target;
-      if (is_same ? writers.written().contains(path) && writers.is_log(path)
-                  : writers.has_grown(path))
-        logs.insert(path);
-      else if (!is_same)
-        has_changed = true;
+      const bool is_same = was == nullptr || was->size_bytes == 0 || was->chunks == entry.chunks;
+      if (is_same ? writers.written().contains(path) : writers.has_grown(path)) logs.insert(path);
     }
     // Without the list, the keeper only suspects more files.
     (void)folder_.write_logs(logs);
-    return has_changed;
+    // A status file that changes after a torn save must not displace the whole one.
+    constexpr std::uint64_t max_size_ratio = 10;
+    const Result<artifact::Manifest> older =
+        order_.older.empty() ? before : load_or_empty(store_, order_.older);
+    const std::optional<std::uint64_t> change = largest_change(before, manifest_of(saved_), logs);
+    return change &&
+           (!older.ok() ||
+            *change >= largest_change(older.value(), before, logs).value_or(0) / max_size_ratio);
+  }
+
+  /// The size of the largest file that differs, in either version.
+  std::optional<std::uint64_t> largest_change(const artifact::Manifest& from,
+                                              const artifact::Manifest& to,
+                                              const std::set<std::string>& logs) const {
+    std::optional<std::uint64_t> largest;
+    for (const auto& [one, other] : {std::pair(&from, &to), std::pair(&to, &from)})
+      for (const artifact::TreeEntry& entry : one->entries)
+        if (const artifact::TreeEntry* same = other->find(entry.path);
+            (same == nullptr || same->chunks != entry.chunks) && !logs.contains(entry.path) &&
+            artifact::covers(wish_, entry.path))
+          largest = std::max(largest.value_or(0), entry.size_bytes);
+    return largest;
+  }
+
+  /// The checkpoint of a pattern, or the unsaved files, that the attempt started with.
+  ContentId staged_changes() const {
+    return staged_.tree() != nullptr &&
+                   (*wish_.is_pattern || *wish_.generation == Generation::unsaved)
+               ? applied_changes(staged_.tree()->manifest)
+               : "";
   }
 
   /// Starts from the changes that earlier attempts have made.
   Status carry_changes(const std::vector<std::string>& removed) {
-    const Result<artifact::Manifest> earlier =
-        load_or_empty(store_, applied_changes(staged_.tree()->manifest));
+    const Result<artifact::Manifest> earlier = load_or_empty(store_, staged_changes());
     if (!earlier.ok()) return earlier.error();
     for (const artifact::TreeEntry& entry : earlier.value().entries)
       if (is_removal(entry) || artifact::covers(wish_, entry.path)) place_entry(saved_, entry);
@@ -274,9 +297,9 @@ class CheckpointSnapshot {
 
   /// Carries on the output files of earlier attempts, unless this one has written them again
   /// and the earlier version is stored as a result.
-  Status keep_earlier_outputs() {
+  Status keep_earlier_outputs(const ContentId& from) {
     if (!order_.saves_outputs) return success();
-    const Result<artifact::Manifest> previous = load_or_empty(store_, order_.previous);
+    const Result<artifact::Manifest> previous = load_or_empty(store_, from);
     if (!previous.ok()) return previous.error();
     for (const artifact::TreeEntry& entry : previous.value().entries)
       if (const std::optional<SavedOutput> output = saved_output_at(entry.path);
@@ -319,10 +342,13 @@ class CheckpointSnapshot {
   Result<StoredCheckpoint> commit(artifact::Intake& intake, bool has_only_outputs) {
     const std::size_t without_outputs = saved_.size();
     if (Status taken = take_outputs(intake); !taken.ok()) return taken.error();
-    if (Status kept = keep_earlier_outputs(); !kept.ok()) return kept.error();
+    for (const ContentId& from : {order_.previous, staged_changes()})
+      if (Status kept = keep_earlier_outputs(from); !kept.ok()) return kept.error();
     const bool is_only_edits = order_.saves_edits && has_only_outputs;
     // An empty tree records that a session has deleted all of its edits.
-    if (saved_.empty() && (!is_only_edits || order_.previous.empty())) return StoredCheckpoint();
+    if (saved_.empty() &&
+        ((!is_only_edits && (!*wish_.is_pattern || has_only_outputs)) || order_.previous.empty()))
+      return StoredCheckpoint();
     const bool has_outputs = saved_.size() > without_outputs || *wish_.is_pattern;
     if (!has_only_outputs) add_former_path();
     // Nothing resumes from edits, so their holder does not need the job's input.

@@ -37,6 +37,8 @@ struct CheckpointOrder {
   /// Saves only a session's edits, and carries on the rest of `previous`.
   bool skips_directory = false;
   std::set<std::string> long_open = {};  ///< files that the job wrote throughout the last save
+  ContentId older = {};                  ///< the previous generation
+  std::shared_ptr<std::map<std::string, std::uint64_t>> first_sizes = {};  ///< of `written`
   std::set<Fence> attempts_with_results = {};  ///< earlier ones, whose declared files are stored
 };
 
@@ -44,7 +46,8 @@ struct StoredCheckpoint {
   ContentId tree;  ///< "": there is nothing to save
   bool has_only_outputs = false;
   bool has_outputs = false;
-  bool is_new_generation = false;  ///< more than logs has changed
+  bool is_new_generation = false;  ///< more than logs and small side files has changed
+  bool is_doubtful = false;        ///< a process that was writing it has been killed
 };
 
 /// Stores the checkpoint and pins it for the job (blocking). An empty directory is not saved, nor

@@ -100,8 +100,13 @@ bool CheckpointWriters::has_grown(const std::string& path) const {
 
 void CheckpointWriters::wait_for(const std::string& path, std::uint64_t size_bytes) {
   if (!awaited_.insert(path).second) return;
+  // A save is written at the speed of the disk, unlike a trajectory.
+  constexpr std::uint64_t max_log_growth_bytes = std::uint64_t{64} << 20U;
+  const bool grows_fast =
+      size_bytes >
+      order_.first_sizes->try_emplace(path, size_bytes).first->second + max_log_growth_bytes;
   if (++(*order_.written)[path] <= max_waits_for_writers ||
-      (size_bytes > max_quick_save_bytes && order_.has_resume_point &&
+      (size_bytes > max_quick_save_bytes && (order_.has_resume_point || grows_fast) &&
        !order_.long_open.contains(path)))
     is_disturbed_ = true;
 }
@@ -123,11 +128,15 @@ bool CheckpointWriters::has_interfered(const std::vector<artifact::Entry>& befor
   if (after.size() != before.size() && !*order_.description->checkpoint->is_pattern) return true;
   for (const artifact::Entry& was : before) {
     const auto is = std::ranges::lower_bound(after, was.path, {}, &artifact::Entry::path);
-    if (is == after.end() || is->path != was.path || is->inode != was.inode) return true;
-    if (is->size_bytes > was.size_bytes)
+    if (is == after.end() || is->path != was.path) return true;
+    if (is->inode == was.inode && is->size_bytes > was.size_bytes) {
       written_.insert(was.path);
-    else if (is->ctime_ns != was.ctime_ns)
-      return true;
+    } else if (is->inode != was.inode || is->ctime_ns != was.ctime_ns) {
+      // A pattern also matches status files, which may change faster than the rest can be read.
+      if (!*order_.description->checkpoint->is_pattern || is->size_bytes > max_progress_file_bytes)
+        return true;
+      wait_for(was.path, is->size_bytes);
+    }
   }
   for (const std::string& path : written_) {
     const artifact::TreeEntry* saved = saved_version(path);

@@ -97,14 +97,17 @@ void Checkpoints::take(const Fence& attempt) {
     }
     saving.written = std::make_shared<std::map<std::string, int>>();
     saving.rewritten = std::make_shared<RewrittenFiles>();
+    saving.first_sizes = std::make_shared<std::map<std::string, std::uint64_t>>();
   }
   saving.is_last = saving.has_ended;
   const JobRecord& job = *state->find_job(saving.job);
   const bool has_edits = saves_edits(job);
   saving.started_at = deps_.local.loop.now();
+  // A pattern may match the edits.
   saving.skips_directory =
       has_edits && (!job.description->checkpoint ||
-                    (!saving.has_ended && saving.started_at < saving.directory_due));
+                    (!*job.description->checkpoint->is_pattern && !saving.has_ended &&
+                     saving.started_at < saving.directory_due));
   // A copy of edits is of use only on another machine.
   if (saving.skips_directory && deps_.mesh.trusted({}).empty()) return finish(attempt, success());
   const command::Checkpoint* latest = job.latest_save_of(attempt.task);
@@ -131,16 +134,19 @@ void Checkpoints::take(const Fence& attempt) {
       .saves_edits = has_edits,
       .skips_directory = saving.skips_directory,
       .long_open = saving.long_open,
+      .older = latest != nullptr && *latest->older ? (*latest->older)->tree : "",
+      .first_sizes = saving.first_sizes,
       .attempts_with_results = std::move(with_results)};
   deps_.pool.ask(
       ticket_,
       [order, interrupted = interrupted_, &store = deps_.store] {
         return store_checkpoint(store, order, *interrupted);
       },
-      [this, attempt](const Result<StoredCheckpoint>& stored) {
+      [this, attempt,
+       is_frequent = saving.skips_directory || *job.description->checkpoint->is_pattern](
+          const Result<StoredCheckpoint>& stored) {
         Saving& current = saving_.at(attempt);
-        current.scan_time =
-            current.skips_directory ? deps_.local.loop.now() - current.started_at : Duration{};
+        current.scan_time = is_frequent ? deps_.local.loop.now() - current.started_at : Duration{};
         stored.ok() ? copy(attempt, stored.value()) : finish(attempt, stored.error());
       },
       Pool::Length::lengthy);
@@ -154,7 +160,7 @@ command::Checkpoint::Keeps Checkpoints::choose_older(const Fence& attempt, const
   const LocalAttempt* own = deps_.attempts.find(attempt);
   const bool is_last = saving_.at(attempt).is_last;
   if (before == nullptr || *before->has_only_outputs ||
-      (is_last && own != nullptr && own->outcome == Outcome{Exited{0}}))
+      (is_last && !stored.is_doubtful && own != nullptr && own->outcome == Outcome{Exited{0}}))
     return Keeps::nothing;
   // An attempt that fails soon after it has resumed may have done so because of that checkpoint.
   const bool is_suspect = is_last && before->attempt != attempt && own != nullptr &&

@@ -72,12 +72,13 @@ class Checkpoints {
     /// By path, in how many of these times; the pool's while one is under way.
     std::shared_ptr<std::map<std::string, int>> written = {};
     std::shared_ptr<RewrittenFiles> rewritten = {};
-    std::size_t record_requests = 0;       ///< selects the next trusted peer
-    bool awaits_holder = false;            ///< the last one, on an ephemeral worker
-    Moment started_at = {};                ///< of the latest save
-    Duration scan_time = {};               ///< that it took to store edits
-    Moment directory_due = {};             ///< until then, a session saves only its edits
-    bool skips_directory = false;          ///< the latest save
+    std::size_t record_requests = 0;  ///< selects the next trusted peer
+    bool awaits_holder = false;       ///< the last one, on an ephemeral worker
+    Moment started_at = {};           ///< of the latest save
+    Duration scan_time = {};          ///< that it took to store edits
+    Moment directory_due = {};        ///< until then, a session saves only its edits
+    bool skips_directory = false;     ///< the latest save
+    std::shared_ptr<std::map<std::string, std::uint64_t>> first_sizes = {};
     std::set<std::string> long_open = {};  ///< see CheckpointOrder
     std::string reported = {};             ///< the failure that the job was last told of
   };

@@ -194,6 +194,7 @@ Result<LayeredInput> select_unsaved(const CheckpointWish& checkpoint, TaskId tas
   const auto is_covered = [&](const wire::ResultFile& file) {
     return file.task == task && artifact::covers(checkpoint, file.path);
   };
+  const TaskId own = task;
   if (std::ranges::none_of(results.files, is_covered))
     task = first_node_of(*earlier.job.description, task);
   LayeredInput unsaved{{}, {{earlier.job.id, false, {}}}};
@@ -205,8 +206,11 @@ Result<LayeredInput> select_unsaved(const CheckpointWish& checkpoint, TaskId tas
     unsaved.warnings.push_back(missing.message);
   }
   for (const wire::ResultFile& file : results.files) {
-    if (!is_covered(file) || !*file.stored || (*file.stored)->is_from_checkpoint) continue;
-    unsaved.selected.entries.push_back(tree_entry_of(file, file.path));
+    if (!*file.stored || (*file.stored)->is_from_checkpoint) continue;
+    // The job will not write its newer output files again either.
+    if (!is_covered(file) && !(file.task == own && (*file.stored)->is_declared)) continue;
+    unsaved.selected.entries.push_back(tree_entry_of(
+        file, is_covered(file) ? file.path : tree_path_of({file.attempt, file.path})));
     if (!file.is_link) unsaved.parts.front().files.push_back(file);
   }
   if (unsaved.selected.entries.empty())

@@ -128,11 +128,21 @@ class ResultMerger {
       const bool was_not_copied = stored && stored->holders.empty() && stored->unavailable.empty();
       if (was_not_copied && is_superseded(query_, file.attempt)) continue;
       if (!comes_from_checkpoint(file)) listed_attempts_.insert(file.attempt);
-      if (!is_replaced_by_checkpoint(file)) add(peer, file);
+      if (!is_replaced_by_checkpoint(file))
+        add(peer, file);
+      else if (stored && stored->is_declared)
+        add_earlier(peer, file);
     }
     std::optional<Instant>& until = merged_.results.kept_until;
     if (listing.kept_until)
       until = std::min(until.value_or(*listing.kept_until), *listing.kept_until);
+  }
+
+  void add_earlier(PeerId peer, wire::ResultFile file) {
+    if (!query_.with_earlier) return;
+    file.path.insert(0, earlier_prefix(file.attempt));
+    file.was_restarted = false;
+    add(peer, file);
   }
 
   void add_removal(const wire::ResultFile& file) {
@@ -200,13 +210,9 @@ class ResultMerger {
     const std::optional<wire::StoredFile>& same = *other.file.stored;
     if (*other.file.was_restarted || starts_again(kept.file, other.file))
       kept.file.was_restarted = true;
-    if (query_.with_earlier && same && starts_again(kept.file, other.file) &&
-        (same->is_declared || !same->holders.empty())) {
-      wire::ResultFile earlier = other.file;
-      earlier.path.insert(0, earlier_prefix(earlier.attempt));
-      earlier.was_restarted = false;
-      add(other.listed_by, earlier);
-    }
+    if (same && starts_again(kept.file, other.file) &&
+        (same->is_declared || !same->holders.empty()))
+      add_earlier(other.listed_by, other.file);
     if (kept.file.attempt != other.file.attempt || !stored || !same ||
         stored->content != same->content)
       return;

@@ -29,6 +29,8 @@ void AttemptFiles::bring(const Fence& attempt, Bringing& bringing) {
   std::erase(trees, tree_of(*job->description, DataSet::Kind::task_files));
   if (job->tree_of(attempt.task) != job->description->tree)
     trees.push_back(job->tree_of(attempt.task));
+  if (const ContentId shared = first_node_changes(*job, attempt.task); !shared.empty())
+    trees.push_back(shared);
   // The next save must carry these output files on.
   if (const command::Checkpoint* saved = job->latest_save_of(attempt.task);
       saved != nullptr && *saved->has_only_outputs &&

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "peer/execution/preparation/task_trees.h"
 #include "peer/storage/checkpoint_tree.h"
 
 namespace gpl::peer {
@@ -35,7 +36,9 @@ AttemptTree::AttemptTree(const InputFetch::Dependencies& deps, TaskFiles& task_f
       composition_(std::make_shared<Composition>(Composition{job.description, std::move(base)})) {
   const auto& wish = job.description->checkpoint;
   const command::Checkpoint* saved = job.checkpoint_of(attempt.task);
-  if (saved != nullptr) composition_->checkpoint = saved->tree;
+  composition_->of_first_node = first_node_changes(job, attempt.task);
+  if (saved != nullptr && (!*wish->is_pattern || saved->attempt.task == attempt.task))
+    composition_->checkpoint = saved->tree;
   std::deque<JobInput> inputs;
   for (const JobInput& input : *job.description->spec.inputs)
     if (*input.is_by_task)
@@ -81,6 +84,11 @@ Result<std::vector<ContentId>> AttemptTree::Composition::store(
   artifact::Manifest tree =
       compose_tree(shared.value(), fetched.inputs,
                    is_pattern || checkpoint.empty() ? nullptr : job->checkpoint.get());
+  if (!of_first_node.empty()) {
+    const Result<artifact::Manifest> changes = load_or_empty(chunks, of_first_node);
+    if (!changes.ok()) return changes.error();
+    tree = with_changes(tree, changes.value(), {});
+  }
   forget_applied_changes(tree);
   EntriesByPath entries = entries_by_path(saved.value());
   for (const artifact::TreeEntry& entry : unsaved) place_entry(entries, entry);

@@ -27,6 +27,7 @@ class AttemptTree {
     std::shared_ptr<const JobDescription> job;
     ContentId base;
     ContentId checkpoint = {};
+    ContentId of_first_node = {};
     InputFetch::Fetched fetched = {};
     std::vector<artifact::TreeEntry> unsaved = {};
 

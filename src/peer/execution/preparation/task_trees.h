@@ -36,4 +36,12 @@ inline bool needs_composed_tree(const JobRecord& job, TaskId task) {
          (saved != nullptr && *saved->is_inherited && !*job.description->checkpoint->is_pattern);
 }
 
+/// With a pattern, every node of a gang gets the changes of node 0 beneath its own. Returns their
+/// tree, or "".
+inline ContentId first_node_changes(const JobRecord& job, TaskId task) {
+  const TaskId first = first_node_of(*job.description, task);
+  const command::Checkpoint* saved = first != task ? job.checkpoint_of(first) : nullptr;
+  return saved != nullptr && *job.description->checkpoint->is_pattern ? saved->tree : "";
+}
+
 }  // namespace gpl::peer
