@@ -331,8 +331,8 @@ start with ../ or be absolute paths inside the project.
 
 	That form has the files that _JOB_ wrote, and the job's output has a warning if the
 	directory had more. _JOB_+:_PATH_ has the whole directory as _JOB_ left it: also its
-	unchanged files, and those of the jobs that it resumed or repaired with *gpl rerun*. It
-	lacks the files of *--each-file*, and for several tasks of a grid the unchanged ones.
+	unchanged files, and those of the jobs that it resumed or repaired with *gpl rerun*. For
+	several tasks of a grid, it lacks the unchanged files.
 
 	The new job is queued at once, as if with *--after* _JOB_. Your own *--after* for
 	_JOB_ replaces that condition. If _JOB_ has already ended without success, *gpl*
@@ -599,7 +599,7 @@ automatically, and *gpl rerun --failed* does so on request.
 *--each-file* takes a glob as described under OUTPUT FILES, except that names with a leading dot
 match only if it spells one. The matches are sorted by their bytes and numbered from 0;
 *--array* selects among them. They must lie in the project, or behind a link in it. Ignore
-rules and the staging limit do not apply to them, and *gpl get --source* omits them.
+rules and the staging limit do not apply to them.
 
 For _in/a.avi_, *{}* is that path, *{dir}* is _in_, *{name}* is _a.avi_ and *{stem}* is _a_. They
 are replaced in the command and in *--out*, with the quoting of GRIDS. All but *{}* are replaced
@@ -611,7 +611,8 @@ The directory before the first placeholder of *--out* exists in each task. Two f
 
 *--skip-existing* skips a task if each *--out* with a placeholder has a file here. Times are not
 compared. A file does not count if it was downloaded on this machine from a task that had not
-succeeded. No task gets these files. The remaining tasks keep their numbers, unless that needs
+succeeded. No task gets these files, but *--data* _JOB_+:_PATH_ includes them, except for a grid.
+The remaining tasks keep their numbers, unless that needs
 more than 1,000 gaps. If none remains, *gpl* submits no job and exits with 0.
 
 # GRIDS

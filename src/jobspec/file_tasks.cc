@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "gpl/attempt/task_lines.h"
+#include "gpl/cli/session.h"
 #include "gpl/client/project_layout.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
@@ -23,7 +24,9 @@ Result<std::vector<std::string>> list_task_files(const cli::ParsedOptions& optio
                                                  JobDescription& job) {
   const std::string given = options.last("each-file");
   const std::string pattern = plain_path(client::job_path_of(given));
-  if (!lies_in_a_folder(pattern) && job.spec.staging == StagingMode::copy)
+  const std::size_t levels = client::find_project_levels(cli::current_folder().value_or("/"));
+  if ((!lies_in_a_folder(pattern) || split_level(pattern).level > levels) &&
+      job.spec.staging == StagingMode::copy)
     return Error{
         Code::invalid,
         in_quotes(given) +

@@ -348,6 +348,10 @@ Result<client::SubmissionRequest> submission_of(const JobRequest& asked,
   request.job.spec.umask = std::optional(own_umask());
   request.data = asked.data;
   request.unstaged = asked.unstaged;
+  request.skipped_outputs = asked.skipped_outputs;
+  request.project_chose_task_files = std::ranges::any_of(
+      asked.origins,
+      [](const OptionOrigin& each) { return each.is_default && (each.option == "each-file"); });
   request.after_names = asked.after_names;
   request.forward = asked.forward;
   request.invocation = asked.invocation;

@@ -188,8 +188,9 @@ void announce_labels(const Project& project) {
 }
 
 void announce_job_file(const JobRequest& request, const std::string& file) {
-  const std::vector<std::string_view> inputs =
-      split("data stage image environment each-line grid-file launcher env env-file secret", ' ');
+  const std::vector<std::string_view> inputs = split(
+      "data stage image environment each-line each-file grid-file launcher env env-file secret",
+      ' ');
   Project job;
   for (const OptionOrigin& each : request.origins) {
     if (each.origin != file || std::ranges::count(inputs, each.option) == 0) continue;

@@ -50,25 +50,44 @@ std::vector<TaskOutput> outputs_of_task(const JobDescription& job, TaskId task,
 /// Finds the outputs that are already here.
 class ExistingOutputs {
  public:
-  explicit ExistingOutputs(std::vector<std::string>& unstaged) : unstaged_(unstaged) {}
+  explicit ExistingOutputs(JobRequest& request) : request_(request) {}
 
   /// A task that runs again starts without the files that it left.
   bool has_all(const std::vector<TaskOutput>& outputs) {
     bool is_complete = true;
+    std::vector<std::string> found;
     for (const auto& [pattern, is_glob] : outputs) {
       files_ = 0;
-      for (const std::string& path :
-           is_glob ? expand_glob(pattern).value_or({}) : std::vector{pattern}) {
+      for (const std::string& path : is_glob ? matches_of(pattern) : std::vector{pattern}) {
         const std::uint64_t before = files_;
         is_complete = is_finished(path) && is_complete;
-        if (files_ > before) unstaged_.push_back(stored_path(path));
+        if (files_ > before) found.push_back(path);
       }
       is_complete = is_complete && files_ > 0;
     }
+    for (const std::string& path : found)
+      is_complete ? request_.skipped_outputs.push_back(path)
+                  : request_.unstaged.push_back(stored_path(path));
     return is_complete;
   }
 
  private:
+  /// Reads a directory that all tasks share only once.
+  std::vector<std::string> matches_of(const std::string& pattern) {
+    const std::string prefix = pattern.substr(0, pattern.find_first_of(glob_characters));
+    const std::string directory = prefix.substr(0, prefix.rfind('/') + 1);
+    if (pattern.find('/', prefix.size()) != pattern.npos || pattern[directory.size()] == '.')
+      return expand_glob(pattern).value_or({});
+    const auto [listing, is_new] = listings_.try_emplace(directory);
+    if (is_new) listing->second = expand_glob(directory + "*").value_or({});
+    const artifact::PathPatterns glob({pattern});
+    std::vector<std::string> paths;
+    for (auto at = std::ranges::lower_bound(listing->second, prefix);
+         at != listing->second.end() && at->starts_with(prefix); ++at)
+      if (glob.matches(*at)) paths.push_back(*at);
+    return paths;
+  }
+
   bool is_finished(const std::string& path) {
     struct stat status = {};
     if (::lstat(path.c_str(), &status) != 0) return false;
@@ -82,7 +101,8 @@ class ExistingOutputs {
     return !error;
   }
 
-  std::vector<std::string>& unstaged_;
+  JobRequest& request_;
+  std::map<std::string, std::vector<std::string>> listings_;
   client::DeliveredFiles delivered_;
   std::uint64_t files_ = 0;
 };
@@ -174,7 +194,7 @@ Status settle_task_outputs(JobRequest& request, std::vector<std::string>& lines,
                                   "as 'out/{stem}.mp4'"}
                           : success();
   std::map<std::string, TaskId> writers;
-  ExistingOutputs existing(request.unstaged);
+  ExistingOutputs existing(request);
   std::vector<TaskRange> kept;
   for (const TaskRange& range : tasks_among(job.shape, tasks_of(job.shape)))
     for (TaskId task = range.first; task <= range.last; ++task.value) {
@@ -195,6 +215,8 @@ Status settle_task_outputs(JobRequest& request, std::vector<std::string>& lines,
         kept.push_back({task, task});
     }
   request.skips_all_tasks = kept.empty();
+  if (lines.empty() && request.skipped_tasks > 0 && !kept.empty())
+    request.warnings.emplace_back("--data JOB:PATH will lack the files of the skipped tasks");
   return request.skipped_tasks == 0 || kept.empty() ? success()
                                                     : keep_tasks(request, lines, std::move(kept));
 }

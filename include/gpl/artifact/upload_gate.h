@@ -83,7 +83,7 @@ class UploadGate {
 
   std::string project_;
   std::vector<std::string> scratch_;
-  std::vector<std::string> checked_paths_;
+  std::set<std::string, std::less<>> checked_paths_;
   std::map<std::pair<std::string, std::string>, Route> routes_;
   std::map<std::string, TrackedFiles> tracked_;
   std::map<std::string, bool> declarations_;

@@ -60,7 +60,10 @@ struct SubmissionRequest {
   /// A rerun with the original files: only `data`, `attachments` and `python` are uploaded.
   bool skips_directory = false;
   UploadConsent consent;
-  std::vector<std::string> unstaged;  ///< stored paths of the inputs and outputs of skipped tasks
+  std::vector<std::string> unstaged;  ///< stored paths that no task needs
+  /// Relative paths. No task gets them, but consumers of the whole directory do.
+  std::vector<std::string> skipped_outputs;
+  bool project_chose_task_files = false;
   // Set by PreparedCalls:
   std::optional<Instant> selected_at;  ///< when the files were read
   std::uint32_t connection = 0;        ///< on which they were uploaded; it keeps them stored

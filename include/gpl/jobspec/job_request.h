@@ -54,8 +54,9 @@ struct JobRequest {
   std::vector<std::string> after_names = {};  ///< see SubmissionRequest
   /// Set for a batch script whose tasks may span machines. Translates it for at least that many.
   std::function<Result<JobRequest>(std::uint32_t)> with_nodes = {};
-  std::vector<std::string> unstaged = {};  ///< see SubmissionRequest
-  std::uint64_t skipped_tasks = 0;         ///< by --skip-existing
+  std::vector<std::string> unstaged = {};         ///< see SubmissionRequest
+  std::vector<std::string> skipped_outputs = {};  ///< likewise
+  std::uint64_t skipped_tasks = 0;                ///< by --skip-existing
   bool skips_all_tasks = false;
 };
 

@@ -13,6 +13,7 @@
 #include "gpl/artifact/destination_links.h"
 #include "gpl/artifact/folder.h"
 #include "gpl/artifact/git_listing.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 
 namespace gpl::artifact {
@@ -134,7 +135,7 @@ void UploadGate::check_path(const UploadOrigin& origin) {
   const Route& route = route_to(origin.path);
   if (lies_within(route.real, project_) || ::access(origin.path.c_str(), F_OK) != 0) return;
   judge(origin, route);
-  checked_paths_.push_back(route.real);
+  checked_paths_.insert(route.real);
 }
 
 void UploadGate::check_tree(const std::vector<Entry>& entries, const Origins& origins) {
@@ -149,8 +150,9 @@ void UploadGate::check_file(const Entry& file, const Origins& origins) {
   const auto holds_it = [&](const std::string& path) { return lies_within(real, path); };
   // A rewritten file has the content of the file that it stands for.
   const bool is_generated = std::ranges::any_of(scratch_, holds_it);
-  if (!is_generated && (holds_it(project_) || std::ranges::any_of(checked_paths_, holds_it)))
-    return;
+  std::string_view checked = real;
+  while (!checked.empty() && !checked_paths_.contains(checked)) checked = ancestor_of(checked, 1);
+  if (!is_generated && (holds_it(project_) || !checked.empty())) return;
 
   std::string_view name = file.path;
   while (!name.empty() && !origins.contains(name)) name = directory_part(name);

@@ -33,6 +33,10 @@ constexpr std::size_t max_open_files = 16;
 constexpr const char* open_pack = "pack";
 constexpr unsigned max_intakes = 10'000;
 
+std::string object_name_of(const OutputFile& file) {
+  return file_object_name(digest_of(file.hash + file.path));
+}
+
 ChunkRow row_of(const Chunk& chunk) {
   return {chunk.id(), static_cast<std::uint32_t>(chunk.bytes().size()), quick_sum(chunk.bytes())};
 }
@@ -117,7 +121,7 @@ bool Intake::link_output(const OutputFile& file) {
   if (!folders_->writes_file_objects || !file.may_link ||
       file.size_bytes < OutputFile::min_linked_bytes)
     return false;
-  const std::string name = file_object_name(digest_of(file.hash + file.path));
+  const std::string name = object_name_of(file);
   const std::optional<FileObject::Rows> rows =
       FileObject::create_from(*folders_, name, folder_.get(), file);
   if (rows) folders_->index->add(name, *rows);
@@ -151,7 +155,13 @@ Status Intake::deduplicate(const OutputFile& file) {
   for (const std::string& name : objects)
     if (Result<FileObject> object = FileObject::open(*folders_, name); object.ok() && trimmed.ok())
       trimmed = object.value().trim([&](const Digest& id) { return !ids.contains(id); });
-  if (!objects.empty()) folders_->index->forget();
+  // A reload of the index may have preferred the old places meanwhile.
+  const std::string own = object_name_of(file);
+  if (std::ranges::any_of(ids, [&](const Digest& id) {
+        const auto place = folders_->index->find(id);
+        return !place || *place->object != own;
+      }))
+    folders_->index->forget();
   return trimmed;
 }
 

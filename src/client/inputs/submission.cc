@@ -181,7 +181,7 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
   submission.selection_ = std::move(selection).value();
   if (const JobDescription& job = submission.job();
       *job.line_use != LineUse::argument && job.spec.staging == StagingMode::copy)
-    add_shared_output_directories(submission.selection_, job.spec);
+    add_shared_output_directories(submission.selection_.entries, job.spec);
   if (Status taken = submission.take_python(); !taken.ok()) return std::move(taken).error();
   if (Status taken = submission.take_editable_sources(voice); !taken.ok())
     return std::move(taken).error();
@@ -278,6 +278,10 @@ Status Submission::add_input(Session& session, const ChosenJob& chosen, const Da
   input.is_by_task =
       !*input.tasks &&
       (wish.is_by_task || std::ranges::count(job.after, Dependency{producer.id, After::each}) > 0);
+  if (*input.is_by_task && !is_whole && !wish.has_earlier_tasks &&
+      producer.tasks < count_tasks(job.shape))
+    voice.complain("warning: " + name_of_job(producer.id) +
+                   " has fewer tasks. A task without a counterpart gets the files of all of them");
   if (Status found = find_layers(session, input, wish.has_earlier_tasks); !found.ok())
     return Error{found.error().code,
                  "--data: " + name_of_job(producer.id) + ": " + found.error().message};
@@ -439,6 +443,7 @@ Status Submission::take_directory(Session* session, std::vector<artifact::Note>&
     shared = selection_.entries;
     const std::vector<artifact::Entry> own =
         extract_task_files(shared, task_paths_, request_.source);
+    add_shared_output_directories(shared, request_.job.spec);
     const Result<Tree> tree = take_tree(session, request_.source, own, notes, voice, "/tasks/");
     if (!tree.ok()) return tree.error();
     const std::string first = placed_path(request_.source, task_paths_.front()).value_or("");

@@ -34,26 +34,36 @@ void replace_link_by_target(artifact::Entry& link, const std::vector<artifact::E
 std::vector<std::string> stage_task_files(SubmissionRequest& request) {
   JobDescription& job = request.job;
   const auto lines = request.attachments.find(attempt::lines_path);
-  if (*job.line_use != LineUse::file || lines == request.attachments.end() ||
+  if (*job.line_use == LineUse::argument || lines == request.attachments.end() ||
       job.spec.staging == StagingMode::none)
     return {};
   const std::vector<TaskRange> tasks = tasks_among(job.shape, tasks_of(job.shape));
   std::vector<std::string> paths;
   auto range = tasks.begin();
   for (TaskId task; const auto line = attempt::line_at(lines->second, task.value); ++task.value) {
+    if (*job.line_use != LineUse::file) break;
     if (range != tasks.end() && range->last < task) ++range;
     if (range != tasks.end() && range->contains(task))
       paths.emplace_back(*line);
     else
       request.unstaged.push_back(stored_path(*line));
   }
+  if (request.project_chose_task_files)
+    for (const std::string& path : paths)
+      request.consent.paths[std::filesystem::path(request.source) / path] =
+          UploadConsent::Namer::project;
+  // An --out is no permission to upload from outside the current directory.
+  for (const std::string& path : request.skipped_outputs)
+    if (std::error_code gone;
+        is_at_or_below(std::filesystem::canonical(path, gone).native(), request.source))
+      paths.push_back(path);
   job.spec.stage.insert(job.spec.stage.begin(), paths.begin(), paths.end());
   for (std::string& path : paths) path = stored_path(path);
   std::ranges::sort(paths);
   return paths;
 }
 
-void add_shared_output_directories(artifact::Selection& selection, const JobSpec& spec) {
+void add_shared_output_directories(std::vector<artifact::Entry>& entries, const JobSpec& spec) {
   std::set<std::string> directories;
   for (const std::string& output : spec.outputs) {
     const artifact::PathPatterns pattern({output});
@@ -61,15 +71,15 @@ void add_shared_output_directories(artifact::Selection& selection, const JobSpec
     std::set<std::string> absent;
     for (std::string path = stored_path(pattern.literal_paths().front()); lies_in_a_folder(path);
          path.resize(ancestor_of(path, 1).size())) {
-      const auto at = std::ranges::lower_bound(selection.entries, path, {}, &artifact::Entry::path);
-      if (at == selection.entries.end() || at->path != path)
+      const auto at = std::ranges::lower_bound(entries, path, {}, &artifact::Entry::path);
+      if (at == entries.end() || at->path != path)
         absent.insert(path);
       else if (at->type != artifact::EntryType::directory)
         absent.clear();
     }
     directories.merge(absent);
   }
-  artifact::add_directories(selection.entries, directories);
+  artifact::add_directories(entries, directories);
 }
 
 std::vector<artifact::Entry> extract_task_files(std::vector<artifact::Entry>& entries,
@@ -93,6 +103,14 @@ std::vector<artifact::Entry> extract_task_files(std::vector<artifact::Entry>& en
       replace_link_by_target(files.back(), entries, source);
   }
   std::erase_if(entries, is_of_task);
+  const std::set<std::string_view> all_parents = parents;
+  // Otherwise each task of cases/*/input would get a directory for every other one.
+  for (const artifact::Entry& entry : entries)
+    if (entry.type != artifact::EntryType::directory || !all_parents.contains(entry.path))
+      for (std::string_view path = entry.path; !path.empty(); path = ancestor_of(path, 1))
+        parents.erase(path);
+  std::erase_if(entries,
+                [&](const artifact::Entry& entry) { return parents.contains(entry.path); });
   return files;
 }
 

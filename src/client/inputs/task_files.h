@@ -15,9 +15,10 @@ namespace gpl::client {
 std::vector<std::string> stage_task_files(SubmissionRequest& request);
 
 /// Adds the directories in which --out expects the files of all tasks.
-void add_shared_output_directories(artifact::Selection& selection, const JobSpec& spec);
+void add_shared_output_directories(std::vector<artifact::Entry>& entries, const JobSpec& spec);
 
-/// Moves the entries at and below `paths` out of `entries`. Their parents are in both lists.
+/// Moves the entries at and below `paths` out of `entries`. Parents stay only if they have other
+/// entries.
 std::vector<artifact::Entry> extract_task_files(std::vector<artifact::Entry>& entries,
                                                 const std::vector<std::string>& paths,
                                                 const std::string& source);

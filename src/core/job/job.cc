@@ -110,8 +110,8 @@ Status validate(const JobDescription& job) {
     return invalid_job("each-line: the job must be an array and include its file of lines");
   if (*job.line_use != LineUse::argument && !job.has_lines)
     return invalid_job("each-file and chunk: the job must include its list of tasks");
-  if (*job.line_use != LineUse::file && !tree_of(job, DataSet::Kind::task_files).empty())
-    return invalid_job("data: files for each task require --each-file");
+  if (*job.line_use == LineUse::argument && !tree_of(job, DataSet::Kind::task_files).empty())
+    return invalid_job("data: files for each task require --each-file or --chunk");
   for (const std::int32_t code : job.retry_on)
     if (code < 1 || code > 255)
       return invalid_job("retry-on: exit codes must be between 1 and 255, not " +

@@ -22,6 +22,7 @@
 #include "core/state/state.h"
 #include "core/state/state_change.h"
 #include "core/state/stored_tasks.h"
+#include "gpl/core/consumers.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
 
@@ -235,9 +236,7 @@ bool ClusterState::has_queued_consumer(JobId id) const {
   const auto& dependents = state_->index.dependents;
   for (auto at = dependents.lower_bound({id, JobId{}}); at != dependents.end() && at->first == id;
        ++at)
-    if (const JobRecord& job = *find_job(at->second);
-        job.waiting_count > 0 &&
-        std::ranges::count(*job.description->spec.inputs, id, &JobInput::job) > 0)
+    if (const JobRecord& job = *find_job(at->second); job.waiting_count > 0 && consumes(job, id))
       return true;
   return false;
 }

@@ -110,7 +110,9 @@ void InputFetch::list_next() {
       deps_.local.loop.post(ticket_.guard([this, source = std::move(source)] {
         if (source.ok())
           return listed(std::make_shared<const MergedResults>(MergedResults{source.value(), {}}));
-        listed(Error{source.error().code == Code::busy ? Code::busy : Code::invalid,
+        listed(Error{source.error().code == Code::busy || source_search_->may_return()
+                         ? Code::busy
+                         : Code::invalid,
                      source.error().message});
       }));
     };

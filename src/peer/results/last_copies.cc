@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <utility>
 
+#include "gpl/core/consumers.h"
 #include "gpl/core/text.h"
 #include "peer/base/task_ranges.h"
 
@@ -27,9 +28,7 @@ bool has_consumer(const ClusterState& state, JobId producer) {
   if (!state.has_dependents(producer)) return false;
   for (const JobRecord* job = state.job_after(producer); job != nullptr;
        job = state.job_after(job->id))
-    if (!job->has_ended() &&
-        std::ranges::count(*job->description->spec.inputs, producer, &JobInput::job) > 0)
-      return true;
+    if (!job->has_ended() && consumes(*job, producer)) return true;
   return false;
 }
 

@@ -189,7 +189,7 @@ void Replicator::tick() {
     schedule(job->id, {task, task});
     if (job->waiting_count > 0)
       for (const JobInput& input : *job->description->spec.inputs)
-        schedule(input.job, all_task_ids);
+        for (const JobId producer : jobs_of(input)) schedule(producer, all_task_ids);
   }
   // A new result gets until the next tick for its copy, so that it does not count meanwhile.
   for (const JobId id : changed_jobs_)

@@ -28,6 +28,20 @@ Result<artifact::Manifest> load_tree(const artifact::ChunkStore& store, const Co
   return store.tree(artifact::Digest::from_bytes(tree).value_or(artifact::Digest()));
 }
 
+/// `of_tasks` has the files of --each-file, or is "".
+Result<artifact::Manifest> load_both(const artifact::ChunkStore& store, const ContentId& tree,
+                                     const ContentId& of_tasks) {
+  Result<artifact::Manifest> own = load_tree(store, tree);
+  if (!own.ok() || of_tasks.empty()) return own;
+  const Result<artifact::Manifest> more = load_tree(store, of_tasks);
+  if (!more.ok()) return more.error();
+  artifact::Manifest both;
+  std::ranges::set_union(own.value().entries, more.value().entries,
+                         std::back_inserter(both.entries), {}, &artifact::TreeEntry::path,
+                         &artifact::TreeEntry::path);
+  return both;
+}
+
 std::string absence_reason(FilePresence presence, const std::string& peer) {
   switch (presence) {
     case FilePresence::evicted:
@@ -76,6 +90,7 @@ struct ChunkSource {
   std::uint64_t file_bytes = 0;
   ContentId tree;                ///< a checkpoint, or the submitted files
   bool is_saved_output = false;  ///< it is not in the checkpoint directory
+  ContentId of_tasks = {};
 };
 
 /// Reads the chunks of one request, on the pool.
@@ -138,10 +153,10 @@ class BundleReading {
 
   std::optional<artifact::Chunk> read_from_tree(const ChunkSource& source,
                                                 const wire::ChunkLocation& location) {
-    if (last_tree != source.tree) {
-      Result<artifact::Manifest> tree = load_tree(*store_, source.tree);
+    if (last_tree != source.tree + source.of_tasks) {
+      Result<artifact::Manifest> tree = load_both(*store_, source.tree, source.of_tasks);
       if (!tree.ok()) return std::nullopt;
-      last_tree = source.tree;
+      last_tree = source.tree + source.of_tasks;
       last_manifest = std::make_shared<const artifact::Manifest>(std::move(tree).value());
     }
     // The store also has the chunks of other users' jobs.
@@ -253,17 +268,19 @@ void ResultReader::list(JobId id, std::optional<TaskRange> tasks, const Ticket& 
 void ResultReader::list_source(const JobRecord& job, const std::string& below, const Ticket& guard,
                                std::function<void(Result<wire::Results>)> done) {
   const ContentId& id = job.description->tree;
-  const bool is_kept = deps_.trees.is_pinned(id);
+  const ContentId of_tasks = tree_of(*job.description, DataSet::Kind::task_files);
+  const bool is_kept =
+      deps_.trees.is_pinned(id) && (of_tasks.empty() || deps_.trees.is_pinned(of_tasks));
   const Error absence = deps_.trees.is_restored()
                             ? Error{Code::not_found, "the source is not stored on this peer"}
                             : Error{Code::busy, "the peer is still starting"};
   deps_.pool.ask(
       guard,
-      [&store = deps_.store, id, is_kept, absence, below,
+      [&store = deps_.store, id, of_tasks, is_kept, absence, below,
        self = deps_.local.identity.peer]() -> Result<wire::Results> {
         wire::Results listing;
         if (id.empty()) return listing;
-        const Result<artifact::Manifest> tree = is_kept ? load_tree(store, id) : absence;
+        const Result<artifact::Manifest> tree = is_kept ? load_both(store, id, of_tasks) : absence;
         if (!tree.ok()) return tree.error();
         for (const artifact::TreeEntry& entry : tree.value().entries)
           if (below.empty() || is_at_or_below(entry.path, below))
@@ -306,7 +323,10 @@ void ResultReader::read(wire::FetchChunks request, bool compress, const Ticket& 
       source.file_bytes = results->files[*file].size_bytes;
     }
     bytes += source.directory.empty() ? artifact::chunk_size_bytes : source.file_bytes;
-    if (job != nullptr && *wanted->source) source.tree = job->description->tree;
+    if (job != nullptr && *wanted->source) {
+      source.tree = job->description->tree;
+      source.of_tasks = tree_of(*job->description, DataSet::Kind::task_files);
+    }
     const command::Checkpoint* saved = job != nullptr ? job->latest_save_of(attempt.task) : nullptr;
     if (saved == nullptr || *wanted->source) continue;
     source.tree = saved->tree;

@@ -42,7 +42,8 @@ void SourceSearch::query_next() {
 }
 
 void SourceSearch::take(PeerId peer, Result<wire::Answer> response) {
-  if (!response.ok()) unavailable_.push_back(deps_.names.of(peer));
+  if (!response.ok() || std::holds_alternative<wire::Again>(response.value()))
+    unavailable_.push_back(deps_.names.of(peer));
   auto* page = response.ok() ? std::get_if<wire::Results>(&response.value()) : nullptr;
   if (page == nullptr) return query_next();
   std::ranges::move(page->files, std::back_inserter(files_));

@@ -23,6 +23,9 @@ class SourceSearch {
   SourceSearch(const SourceSearch&) = delete;
   SourceSearch& operator=(const SourceSearch&) = delete;
 
+  /// After Code::not_found: whether a peer that may have them did not respond.
+  bool may_return() const { return !unavailable_.empty(); }
+
  private:
   void query_next();
   void take(PeerId peer, Result<wire::Answer> response);

@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "gpl/core/consumers.h"
 #include "gpl/core/worker_role.h"
 #include "peer/base/job_news.h"
 
@@ -189,6 +190,9 @@ void JobTrees::forgotten(JobId job) {
 }
 
 std::set<ContentId> JobTrees::pinned_inputs(const JobRecord& job) const {
+  if (const ClusterState* state = deps_.replicated.known_state();
+      state != nullptr && has_source_consumer(*state, job.id))
+    return {};
   std::set<ContentId> trees = pinned_for(job.id);
   for (const ContentId& tree : job.checkpoint_trees()) trees.erase(tree);
   return trees;

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "gpl/core/consumers.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/file.h"
 
@@ -71,9 +72,7 @@ JobId JobDeletion::find_consumer(JobId producer, JobId first) const {
   const JobId before{std::max(first, producer).value - 1};
   for (const JobRecord* job = state->job_after(before); job != nullptr;
        job = state->job_after(job->id))
-    if (!job->has_ended() &&
-        std::ranges::count(*job->description->spec.inputs, producer, &JobInput::job) > 0)
-      return job->id;
+    if (!job->has_ended() && consumes(*job, producer)) return job->id;
   return {};
 }
 

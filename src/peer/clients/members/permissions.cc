@@ -258,4 +258,11 @@ bool is_needed_by_worker(const ClusterState& state, PeerId worker, const wire::Q
                   [&](const JobRecord& job) { return is_needed_for(state, job, request); });
 }
 
+bool needs_content(const ClusterState& state, PeerId worker, const wire::AskResults& request) {
+  return runs_job(state, worker, [&](const JobRecord& job) {
+    return *request.source ? has_source_from(job, request.job, *request.below, false)
+                           : has_input_from(job, request.job, false);
+  });
+}
+
 }  // namespace gpl::peer

@@ -51,4 +51,7 @@ Status check_permission(const Caller& caller, const wire::Question& request);
 /// For a request that `check_permission` allows a worker: whether the worker's jobs need it.
 bool is_needed_by_worker(const ClusterState& state, PeerId worker, const wire::Question& request);
 
+/// Whether the worker may learn the hashes in a listing, which are enough to fetch the files.
+bool needs_content(const ClusterState& state, PeerId worker, const wire::AskResults& request);
+
 }  // namespace gpl::peer

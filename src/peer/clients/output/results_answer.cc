@@ -8,6 +8,7 @@
 
 #include "gpl/core/grid.h"
 #include "peer/clients/answers.h"
+#include "peer/clients/members/permissions.h"
 #include "peer/execution/output/job_end.h"
 #include "peer/results/loose_files.h"
 #include "peer/results/result_search.h"
@@ -162,10 +163,9 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
     auto& far_files = session().far_files[request_.job];
     for (std::size_t i = 0; i < results.files.size(); ++i) {
       wire::ResultFile& file = results.files[i];
-      file.is_unfinished =
-          job != nullptr && std::holds_alternative<Array>(job->description->shape) &&
-          context().replicated.known_state()->outcome_of(job->id, array_task_of(file.task)) !=
-              Outcome{Exited{0}};
+      file.is_unfinished = job != nullptr &&
+                           std::holds_alternative<Array>(job->description->shape) &&
+                           !has_succeeded(*job, file);
       // A download starts with the first holder, and this peer need not relay what it has.
       if (*file.stored)
         std::ranges::stable_partition((*file.stored)->holders, [this](PeerId peer) {
@@ -182,11 +182,25 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
     send(std::move(results));
   }
 
+  bool has_succeeded(const JobRecord& job, const wire::ResultFile& file) const {
+    std::optional<Outcome> outcome =
+        context().replicated.known_state()->outcome_of(job.id, array_task_of(file.task));
+    if (const LocalAttempt* own = context().attempts.find(file.attempt); !outcome && own != nullptr)
+      outcome = own->outcome;
+    return outcome == Outcome{Exited{0}};
+  }
+
   bool is_current_release() const {
     return session().level() >= decltype(wire::ResultFile::stored)::added_in;
   }
 
   void send(wire::Results results) {
+    const ClusterState* state = context().replicated.known_state();
+    if (const Caller& caller = session().caller();
+        caller.rights == Caller::Rights::worker &&
+        (state == nullptr || !needs_content(*state, caller.worker, request_)))
+      for (wire::ResultFile& file : results.files)
+        if (*file.stored && !file.is_link) (*file.stored)->content.clear();
     if (is_current_release()) {
       results_ = std::move(results);
       return go_on();
