@@ -83,6 +83,9 @@ stage stacks ecosystem 'Real ML programs on several hosts' \
 stage paths ecosystem 'Paths in Blender, CMake, Lightning and uv, and 400 generated commands. Needs root' \
   watches="$(layers artifact attempt client/inputs client/downloads) tests/paths/* tests/e2e/*project* tests/e2e/*at_home*" \
   -- suite paths
+stage continuity ecosystem 'GROMACS and Blender across interruptions, and the traffic of eight workers. Needs root' \
+  watches="$(layers peer/execution peer/storage peer/results attempt/keeper jobspec/rerun) tests/continuity/*" \
+  -- suite continuity
 stage servers ecosystem 'llama-server, Jupyter and TensorBoard as services, and the long timers of services' \
   watches='src/*service* include/*service* src/net/tunnel/* tests/servers/* docs/services.md' -- suite servers
 stage daily ecosystem 'code-server, TensorBoard, uv and pixi. Also expiry and lost Python values' \

@@ -21,6 +21,7 @@ class Case:
         self.directory = "." if self.layout == "plain" else self.random.choice(self.directories)
         self.uses_absolute_paths = seed % 3 == 0
         self.files, self.links, self.count = [], [], 0
+        self.movable = ["movable"] if seed % 2 else []
         self.setup = "\n".join(self._setup())
         operations = [self._operation() for _ in range(12)]
         self.command = "\n".join(["exec 2>&1", *operations, f"exit {self.random.choice([0, 0, 3])}"])
@@ -38,7 +39,7 @@ class Case:
         return quote(os.path.relpath(f"/{target}", os.path.dirname(f"/{link}")))
 
     def _setup(self):
-        yield "put .gitignore '*.bin'; put shared/values.py 'value = 7'"
+        yield "put .gitignore '*.bin'; put shared/values.py 'value = 7'; put movable/inner/file moved"
         yield from map(self._add_file, self.directories * 2)
         target, link = self.random.choice(self.files), self._new_name()
         text = quote(os.path.normpath(f"{self.top}/{target}"))
@@ -90,6 +91,8 @@ class Case:
             "import": f"PYTHONPATH={spell('.')} /usr/bin/python3 -BSc 'from shared.values import *; print(value)'",
         }
         kind = self.random.choice([*operations, *["git"] * 3 * self.has_git])
+        if kind == "mkdir" and self.movable:
+            return f"mv {spell(self.movable.pop())} {spell(new)}"
         if kind in ("rename", "delete"):
             self.files.remove(old)
         if kind in ("rename", "create"):

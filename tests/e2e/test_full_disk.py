@@ -6,6 +6,7 @@ import subprocess
 import pytest
 from capabilities import needs
 from cluster import Cluster, Node
+from conftest import eventually
 from members import ok, refused
 
 pytestmark = needs("tmpfs", "uts_namespace")
@@ -89,3 +90,18 @@ def test_a_client_whose_peer_is_full_uses_another(start):
     done = lab1("run", "--peers", lab1.address(), *job)
     assert (done.returncode, done.stdout) == (0, b"text") and b"continues through lab2" in done.stderr
     assert f"pass --peers {lab2.address()}" in refused(lab1, "run", *job, code=125)
+
+
+def test_an_upload_that_cannot_fit_goes_to_the_requested_machine_at_once(start):
+    lab1, _, _ = start(3)
+    (lab1.place.work / "input").write_bytes(os.urandom(100 * MIB))
+    done = lab1("run", "--peers", lab1.address(), "--on", "lab3", "--", "test", "-s", "input")
+    assert done.returncode == 0 and b"continues through lab3" in done.stderr
+    assert not list(lab1.place.state.glob("gpl/*/store/objects/*.f"))
+
+
+def test_a_failed_save_appears_in_the_output_of_the_job(start):
+    [node] = start(1)
+    job = node.submit("--checkpoint", "ck", "--checkpoint-every", "1s", "--", "sh", "-c",
+                      "mkdir ck; head -c 55M /dev/urandom > ck/model; sleep 600")
+    eventually(lambda: b"warning: cannot save the checkpoint" in node("logs", str(job)).stderr, 60)

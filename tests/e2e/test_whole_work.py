@@ -1,0 +1,90 @@
+"""Results and consumers have every file, also after renames, repairs and resumptions."""
+import os
+
+import pytest
+from capabilities import needs
+from continuity import contents, node, shared_node, shell, write
+from members import ok
+
+pytestmark = needs("uts_namespace")
+
+SHOW = shell("cd set; grep -r . | sort | xargs")
+
+
+@pytest.mark.parametrize("options", [(), ("--local",)])
+def test_a_renamed_directory_keeps_its_unchanged_files(node, options):
+    write(node, {"base/config": "c", "base/weights": "w", "a/x": "1", "b/x": "2"})
+    for name in "ab":
+        os.utime(node.place.work / name / "x", (1, 1))
+    ok(node, "run", *options, "--out", ".", *shell("sleep 0.05; printf new > base/weights; mv base tuned; rm -r b; mv a b"))
+    assert contents(node, "tuned") == {"config": "c", "weights": "new"}
+    assert contents(node, "b") == {"x": "1"}
+
+
+@pytest.mark.parametrize("other_files", [0, 300])
+def test_the_whole_directory_is_as_the_last_stage_left_it(node, other_files):
+    write(node, {"set/kept": "0", "set/gone": "0", "set/old/x": "0"} | {f"lib/{n}": "" for n in range(other_files)})
+    first = node.submit(*shell("cd set; rm -r gone old; mkdir old; echo 1 | tee a b old/y"))
+    second = node.submit("--data", f"{first}+:set=in/here", *shell("rm in/here/b"))
+    third = node.submit("--data", f"{second}+:in/here=set", *shell("echo 3 > set/c"))
+    done = node("run", "--data", f"{third}+:set", *SHOW, check=True)
+    assert done.stdout == b"a:1 c:3 kept:0 old/y:1\n" and b"warning" not in done.stderr
+    done = node("run", "--data", f"{third}:set", *SHOW, check=True)
+    assert done.stdout == b"c:3\n" and b"lacks 3 files" in done.stderr and f"{third}+:set".encode() in done.stderr
+
+
+def test_there_is_no_warning_if_the_tasks_together_rewrite_every_file(node):
+    write(node, {"set/0": "old", "set/1": "old"})
+    job = node.submit("--name", "c++", "--array", "0-1", *shell("echo new > set/$GPL_TASK_ID"))
+    ok(node, "wait", job)
+    done = node("run", "--data", "c++:set", *SHOW, check=True)
+    assert done.stdout == b"0:new 1:new\n" and b"warning" not in done.stderr
+
+
+@pytest.mark.parametrize("options", [(), ("--as-it-was",)])
+def test_a_repaired_pipeline_reads_the_old_and_the_new_tasks(node, tmp_path, options):
+    limit = tmp_path / "limit"
+    jobs = [node.submit("--hold", "--array", "0-2", *shell(
+        f"mkdir set; cp {limit} set/half$GPL_TASK_ID; [ $GPL_TASK_ID -le $(cat {limit}) ] && mv set/* set/$GPL_TASK_ID"))]
+    jobs.append(node.submit("--data", f"{jobs[0]}:set", *SHOW))
+    for last in "012":
+        limit.write_text(last)
+        if last != "0":
+            jobs = ok(node, "rerun", *options, "--failed", *jobs).split()
+        node("release", jobs[0])
+        node("wait", *jobs)
+    assert ok(node, "logs", jobs[1]) == "0:0 1:1 2:2"
+    assert ok(node, "attach", ok(node, "rerun", *options, jobs[1])) == "0:0 1:1 2:2"
+
+
+def test_a_task_that_was_not_repaired_is_named(node):
+    job = node.submit("--array", "0-1", *shell('mkdir set; echo x > set/$GPL_TASK_ID; [ "$FIXED" ]'))
+    node("wait", job)
+    done = node("run", "--data", ok(node, "rerun", "--env", "FIXED=1", f"{job}.0") + "+:set", *SHOW, check=True)
+    assert done.stdout == b"0:x\n" and f"task 1 of job {job}".encode() in done.stderr
+
+
+def test_the_whole_directory_includes_the_work_of_the_job_that_was_resumed(node):
+    job = node.submit("--checkpoint", "ck", *shell('mkdir -p ck set; echo >> ck/n; echo x > set/$(wc -l < ck/n); [ $0 = ok ]'))
+    node("wait", job)
+    assert ok(node, "run", "--data", ok(node, "rerun", "--resume", "--append", job, "--", "ok") + "+:set", *SHOW) == "1:x 2:x"
+
+
+def test_both_versions_of_an_output_that_started_again_are_kept(node):
+    job = node.submit("--checkpoint", "ck", "--retries", "1", "--out", "rows.txt",
+                      *shell("mkdir -p ck; echo $GPL_ATTEMPT | tee ck/n >> rows.txt; [ $GPL_ATTEMPT = 2 ]"))
+    for command in (("run", "--data", f"{job}:rows.txt", "--", "true"), ("get", job, "rows.txt")):
+        assert f"'gpl get {job} gpl-earlier'".encode() in node(*command, check=True).stderr
+    ok(node, "get", job, "gpl-earlier")
+    assert list(contents(node, "gpl-earlier").values()) == ["1\n"] and (node.place.work / "rows.txt").read_text() == "2\n"
+
+
+def test_the_layers_of_a_queued_job_survive_forget_and_prune(node):
+    write(node, {"set/kept": "unique"})
+    first = node.submit(*shell("echo 1 > set/a"))
+    second = node.submit("--data", f"{first}+:set", *shell("echo 2 > set/b"))
+    ok(node, "wait", second)
+    third = node.submit("--hold", "--data", f"{second}+:set", *SHOW)
+    for command in (("forget", first), ("data", "prune"), ("release", third)):
+        ok(node, *command)
+    assert ok(node, "attach", third) == "a:1 b:2 kept:unique"
