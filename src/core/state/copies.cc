@@ -53,7 +53,9 @@ std::optional<PeerId> choose_for_results(const ClusterState& state, const JobRec
 std::optional<PeerId> choose_for_trees(const ClusterState& state, const JobRecord& job,
                                        const PeerTest& qualifies, bool may_drain, PeerId leader) {
   std::vector<PeerId> order;
-  for (const AttemptId id : state.placed_of(job.id)) order.push_back(state.find_placed(id)->peer);
+  // No worker needs all files of --each-file, and each new assignment would start another copy.
+  if (tree_of(*job.description, DataSet::Kind::task_files).empty())
+    for (const AttemptId id : state.placed_of(job.id)) order.push_back(state.find_placed(id)->peer);
   order.push_back(leader);
   for (const PeerId id : state.peers()) order.push_back(id);
   const auto found = std::ranges::find_if(order, [&](PeerId id) {

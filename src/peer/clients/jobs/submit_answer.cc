@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "gpl/artifact/checkpoint_paths.h"
+#include "gpl/core/copies.h"
 #include "gpl/core/job_reach.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
@@ -297,12 +298,27 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
         held();
         if (context.replicated.is_open()) propose_submit(context, std::move(command), on_applied);
       });
-    make_first_copy(worker, held);
+    make_first_copy(
+        tree_of(asked_.job, DataSet::Kind::task_files).empty() ? worker : planned_holder(), held);
     // Who stays with a job that begins at once sees it run, and can end it, while gigabytes are
     // copied.
     if (asked_.attached && worker && !asked_.job.requirement.data.empty())
       held_limit_ = context().local.loop.after(held_for_attached_within, held);
     propose_submit(context(), std::move(command), on_applied);
+  }
+
+  /// The peer that `plan_copies` chooses for trees that no worker needs whole.
+  std::optional<PeerId> planned_holder() const {
+    const ClusterState* state = context().replicated.state();
+    if (state == nullptr) return std::nullopt;
+    std::vector<PeerId> peers = state->peers();
+    peers.insert(peers.begin(), context().replicated.consensus().facts().leader);
+    for (const PeerId id : first_copy_candidates(*state, std::move(peers)))
+      if (const PeerRecord* peer = state->find_peer(id); peer != nullptr && !peer->down_at &&
+                                                         id != context().local.identity.peer &&
+                                                         !state->roster().is_worker(id))
+        return id;
+    return std::nullopt;
   }
 
   /// The worker needs the files anyway. `done` is also called if no peer takes them.
