@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """--each-file beside GNU parallel --trc, on four workers with one slot each. Needs root.
 
-The workers and the sshd are on loopback. Each round has new random files, and each task returns a checksum. With --scale,
-it instead reports the time and memory of submitting that many small files and running 100 of the tasks.
+The workers and the sshd are on loopback. Each round has new random files, and each task returns a checksum.
+With --scale, it instead reports the time and memory of submitting that many small files and running 100 of the tasks.
 """
 import argparse
 import os
@@ -20,6 +20,7 @@ here = pathlib.Path(__file__).resolve().parent
 sshd = runpy.run_path(str(here / "cluster.py"))["sshd"]
 sys.path.insert(0, str(here.parent / "e2e"))
 from cluster import Cluster  # noqa: E402
+from continuity import blocker  # noqa: E402
 
 JOB = ("--each-file", "in/*", "--out", "out/{name}", "--", "sh", "-c", "cksum {} > out/{name}")
 
@@ -41,11 +42,13 @@ def seconds(action, *words, **options):
 def compare(node, base, options):
     work = node.place.work
     with sshd(base / "ssh") as ssh:
-        parallel = ["parallel", "--ssh", shlex.join(ssh[:-1]), "-S", f"4/{ssh[-1]}", "--wd", base / "remote", "--trc", "{}.sum",
+        parallel = ["parallel", "--ssh", shlex.join(ssh[:-1]), "-S", f"4/{ssh[-1]}", "--wd", base / "remote", "--trc",
+                    "{}.sum",
                     "cksum {} > {}.sum", ":::", *(f"in/{number}" for number in range(options.files))]
         tools = {"gpl": (lambda: seconds(node, "run", *JOB), "out/*"),
                  "parallel": (lambda: seconds(subprocess.run, parallel, cwd=work), "in/*.sum"),
-                 "parallel -M": (lambda: seconds(subprocess.run, ["parallel", "-M", *parallel[1:]], cwd=work), "in/*.sum")}
+                 "parallel -M": (lambda: seconds(subprocess.run, ["parallel", "-M", *parallel[1:]], cwd=work),
+                                 "in/*.sum")}
         times = {name: [] for name in tools}
         for _ in range(options.rounds):
             for name, (run, results) in tools.items():
@@ -62,16 +65,19 @@ def peak_mib(pid):
 
 def scale(cluster, counts):
     node = cluster.nodes[0]
-    for job, count in enumerate(counts, 1):
+    for count in counts:
+        gate = int(blocker(node))
+        job = gate + 1
         make_inputs(node.place.work, count, 1024)
         start = time.perf_counter()
-        client = node.place.start("submit", "--hold", *JOB)
+        client = node.place.start("submit", "--after", f"{gate}:any", *JOB)
         _, status, usage = os.wait4(client.pid, 0)
         submitted = time.perf_counter() - start
         assert status == 0
         node("cancel", f"{job}.100-{count - 1}", check=True)
-        ran = seconds(node, "release", job) + seconds(node, "wait", f"{job}.0-99")
-        print(f"{count} files: submission {submitted:.1f} s, tasks {ran:.1f} s, client {usage.ru_maxrss >> 10} MiB, peers",
+        ran = seconds(node, "cancel", gate) + seconds(node, "wait", f"{job}.0-99")
+        print(f"{count} files: submission {submitted:.1f} s, tasks {ran:.1f} s, "
+              f"client {usage.ru_maxrss >> 10} MiB, peers",
               *(peak_mib(each.process.pid) for each in cluster.nodes), "MiB")
 
 
@@ -82,7 +88,8 @@ def main():
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--scale", type=int, nargs="+")
     options = parser.parse_args()
-    with tempfile.TemporaryDirectory() as base, Cluster(options.gpl, pathlib.Path(base), 4, ["cpus = 1"] * 4) as cluster:
+    with tempfile.TemporaryDirectory() as base, Cluster(options.gpl, pathlib.Path(base), 4,
+                                                        ["cpus = 1"] * 4) as cluster:
         scale(cluster, options.scale) if options.scale else compare(cluster.nodes[0], pathlib.Path(base), options)
 
 

@@ -20,7 +20,8 @@ def test_each_file_moves_at_most_three_times_its_inputs(lab):
     for number in range(count):
         write(laptop, {f"in/{number}": os.urandom(size)})
     before = sum(each.sent_bytes() for each in lab)
-    said = ok(laptop, "run", "--each-file", "in/*", *shell(f"sleep 0.5; [ $(cat in/* | wc -c) = {size} ] && hostname"), timeout=600)
+    said = ok(laptop, "run", "--each-file", "in/*", *shell(f"sleep 0.5; [ $(cat in/* | wc -c) = {size} ] && hostname"),
+              timeout=600)
     assert len({line.split()[-1] for line in said.splitlines()}) == 8
     moved = (sum(each.sent_bytes() for each in lab) - before) / (count * size)
     print(f"moved {moved:.2f} times the inputs")
@@ -33,6 +34,7 @@ def test_the_readers_of_a_result_fetch_it_from_each_other(lab):
     ok(source, "wait", job)
     source.slow_down("64mbit")
     before = source.sent_bytes()
-    ok(source, "run", "--nodes", "7", "--exclude", source.name, "--data", f"{job}:set", "--", "test", "-s", "set", timeout=600)
+    ok(source, "run", "--nodes", "7", "--exclude", source.name, "--data", f"{job}:set", "--", "test", "-s", "set",
+       timeout=600)
     print(f"the source sent {(source.sent_bytes() - before) / size:.2f} times the result")
     assert source.sent_bytes() - before < 3.5 * size

@@ -1,21 +1,16 @@
-"""One worker for a whole module, and the files in its user's directory."""
-import shutil
-
-import pytest
+"""A cluster of one worker, and the files in its user's directory."""
 from cluster import Cluster
+from members import ok
 
 
-@pytest.fixture(scope="module")
-def shared_node(gpl, tmp_path_factory):
+def one_worker(gpl, tmp_path_factory):
     with Cluster(gpl, tmp_path_factory.mktemp("node"), 1, ["cpus = 2"]) as cluster:
         yield cluster.nodes[0]
 
 
-@pytest.fixture
-def node(shared_node):
-    for path in shared_node.place.work.iterdir():
-        shutil.rmtree(path) if path.is_dir() and not path.is_symlink() else path.unlink()
-    return shared_node
+def blocker(node):
+    """Returns a job that stays queued. One with --after JOB:any waits until it is cancelled."""
+    return ok(node, "submit", "--allow-pending", "--no-stage", "--label", "absent=1", "--", "true")
 
 
 def shell(script):

@@ -3,9 +3,10 @@ import pytest
 from capabilities import needs
 from cluster import Cluster
 from conftest import eventually
-from continuity import contents, node, shared_node, shell, write
+from continuity import contents, one_worker, shell, write
 from members import ok, refused
 
+node = pytest.fixture(one_worker)
 pytestmark = needs("uts_namespace")
 
 SHOW = "grep -r . * | sort | xargs"
@@ -29,7 +30,8 @@ sys.exit(1)
 
 
 def attempts(*scripts):
-    cases = "".join(f"{number}) {script}; exit {int(number < len(scripts))};; " for number, script in enumerate(scripts, 1))
+    cases = "".join(f"{number}) {script}; exit {int(number < len(scripts))};; "
+                    for number, script in enumerate(scripts, 1))
     return "--retries", str(len(scripts) - 1), *shell(f"case $GPL_ATTEMPT in {cases}esac")
 
 
@@ -44,7 +46,8 @@ def test_the_current_directory_is_restored_with_every_change(node, other_files):
 
 
 def test_a_pattern_restores_only_its_matches(node):
-    assert ok(node, "run", "--checkpoint", "md.*", *attempts("echo 1 | tee md.cpt md.log > other", SHOW)) == "md.cpt:1 md.log:1"
+    assert ok(node, "run", "--checkpoint", "md.*", *attempts("echo 1 | tee md.cpt md.log > other",
+                                                             SHOW)) == "md.cpt:1 md.log:1"
 
 
 def test_resume_combines_the_changes_with_the_edited_code(node):
@@ -58,12 +61,14 @@ def test_resume_combines_the_changes_with_the_edited_code(node):
 @pytest.mark.parametrize("checkpoint", ["ck", "."])
 def test_a_killed_job_keeps_a_log_of_any_name(node, checkpoint):
     assert ok(node, "run", "--checkpoint", checkpoint, *attempts(
-        "mkdir ck; echo 1 > ck/md.trr", "exec 3>> ck/md.trr; echo 2 >&3; kill -9 $$", SHOW)) == "ck/md.trr:1 ck/md.trr:2"
+        "mkdir ck; echo 1 > ck/md.trr", "exec 3>> ck/md.trr; echo 2 >&3; kill -9 $$",
+        SHOW)) == "ck/md.trr:1 ck/md.trr:2"
 
 
 def test_a_torn_file_that_is_named_like_a_log_is_not_saved(node):
     assert ok(node, "run", "--checkpoint", "ck", *attempts(
-        "mkdir ck; echo whole > ck/state.csv", "exec 3> ck/state.csv; echo x >&3; kill -9 $$", SHOW)) == "ck/state.csv:whole"
+        "mkdir ck; echo whole > ck/state.csv", "exec 3> ck/state.csv; echo x >&3; kill -9 $$",
+        SHOW)) == "ck/state.csv:whole"
 
 
 def test_a_large_open_log_does_not_hold_up_saves(gpl, run):
@@ -76,16 +81,19 @@ def test_a_large_open_log_does_not_hold_up_saves(gpl, run):
 
 
 def test_a_torn_save_behind_a_slow_launcher_is_left_out(node):
-    assert ok(node, "run", "--checkpoint", ".", "--checkpoint-every", "1s", "--retries", "2", "--", "/usr/bin/python3", "-c",
+    assert ok(node, "run", "--checkpoint", ".", "--checkpoint-every", "1s", "--retries", "2", "--", "/usr/bin/python3",
+              "-c",
               SLOW_LAUNCHER, timeout=90) == "whole"
 
 
 def test_retries_that_fail_on_a_torn_save_leave_the_previous_generation(node):
     job = node.submit("--checkpoint", "ck", *attempts(
-        "mkdir ck; echo whole > ck/state", "echo torn > ck/state", "echo 3 > ck/events3", "echo 4 > ck/events4; exit 1"))
+        "mkdir ck; echo whole > ck/state", "echo torn > ck/state", "echo 3 > ck/events3",
+        "echo 4 > ck/events4; exit 1"))
     node("wait", job)
     for which, state in (("latest", "torn"), ("previous", "whole")):
-        assert ok(node, "attach", ok(node, "rerun", "--resume", "--generation", which, job, "--", "cat", "ck/state")) == state
+        assert ok(node, "attach", ok(node, "rerun", "--resume", "--generation", which, job, "--", "cat",
+                                     "ck/state")) == state
 
 
 def test_a_job_that_succeeded_has_no_previous_generation(node):
@@ -117,18 +125,22 @@ def test_resume_takes_the_newer_files_of_a_machine_that_crashed(gpl, run):
 def test_every_node_gets_the_changes_of_node_0_beneath_its_own(gpl, run):
     with Cluster(gpl, run.base, 2) as cluster:
         save = ("[ $RANK = 1 ] && echo $GPL_ATTEMPT >> own || echo $GPL_ATTEMPT > model; "
-                f"mkdir -p {run.base}/$GPL_ATTEMPT/$RANK; until [ -e {run.base}/$GPL_ATTEMPT/$((1 - RANK)) ]; do sleep 0.1; done")
+                f"mkdir -p {run.base}/$GPL_ATTEMPT/$RANK; "
+                f"until [ -e {run.base}/$GPL_ATTEMPT/$((1 - RANK)) ]; do sleep 0.1; done")
         said = ok(cluster.nodes[0], "run", "--nodes", "2", "--checkpoint", ".", *attempts(save, save, SHOW), timeout=90)
         assert "model:2 own:1 own:2" in said
 
 
 def test_a_status_file_does_not_displace_the_previous_generation(node):
     job = node.submit("--checkpoint", "ck", "--checkpoint-every", "1s", *attempts(
-        "mkdir ck; seq 100 > ck/state", "echo > ck/state; for n in 1 2 3; do echo $n > ck/status; sleep 2; done; exit 1"))
+        "mkdir ck; seq 100 > ck/state",
+        "echo > ck/state; for n in 1 2 3; do echo $n > ck/status; sleep 2; done; exit 1"))
     node("wait", job)
-    assert ok(node, "attach", ok(node, "rerun", "--resume", "--generation", "previous", job, *shell("wc -l < ck/state"))) == "100"
+    assert ok(node, "attach", ok(node, "rerun", "--resume", "--generation", "previous", job,
+                                 *shell("wc -l < ck/state"))) == "100"
 
 
 def test_a_torn_file_of_a_pattern_is_not_the_result(node):
-    node("run", "--checkpoint", ".", "--out", "ck", *attempts("mkdir ck; echo whole > ck/state", "exec 3> ck/state; kill -9 $$"))
+    node("run", "--checkpoint", ".", "--out", "ck", *attempts("mkdir ck; echo whole > ck/state",
+                                                              "exec 3> ck/state; kill -9 $$"))
     assert contents(node, "ck") == {"state": "whole\n"}

@@ -5,12 +5,13 @@ import subprocess
 import pytest
 from capabilities import needs
 from conftest import eventually
-from continuity import node, shared_node, shell, write
+from continuity import blocker, one_worker, shell, write
 from gates import Gate
 from machines import cluster, machines
 from members import ok, refused
 from namespaces import needs_namespaces
 
+node = pytest.fixture(one_worker)
 pytestmark = needs_namespaces
 
 SIZE = 16 << 20
@@ -30,16 +31,21 @@ def stored_bytes(machine):
     return int(subprocess.run(["du", "-sB1", machine.state], capture_output=True).stdout.split()[0])
 
 
-def await_copy(machine):
-    eventually(lambda: machine.told("status", "last")["jobs"][0]["copies"]["declared_files"] == 2, 30, "the second copy")
+def await_copy(home, count):
+    eventually(lambda: len(copies(home)) > count, 30, "the second copy")
+
+
+def copies(home):
+    return list(home.state.glob("gpl/*/copies/*/manifest"))
 
 
 @pytest.mark.parametrize("options", [(), ("--checkpoint", "c")])
 def test_a_result_is_sent_and_stored_once(lab, tmp_path, options):
     home, worker, _ = lab
     sent, stored = worker.sent_bytes(), [stored_bytes(each) for each in (home, worker)]
+    count = len(copies(home))
     ok(home, "run", "--on", "lab2", "--out", "c", *options, *PRODUCE, cwd=tmp_path)
-    await_copy(home)
+    await_copy(home, count)
     assert SIZE < worker.sent_bytes() - sent < 1.5 * SIZE
     for machine, before in zip((home, worker), stored):
         eventually(lambda: stored_bytes(machine) - before < 1.5 * SIZE)
@@ -47,15 +53,18 @@ def test_a_result_is_sent_and_stored_once(lab, tmp_path, options):
 
 def test_a_delivered_result_is_staged_without_a_transfer_and_outlives_its_job(lab):
     home, worker, laptop = lab
+    count = len(copies(home))
     ok(laptop, "run", "--on", "lab2", "--out", "c", *PRODUCE)
-    await_copy(laptop)
+    await_copy(home, count)
     producer = str(laptop.told("status", "last")["jobs"][0]["job"])
     before = sum(each.sent_bytes() for each in lab)
-    job = ok(laptop, "submit", "--hold", "--on", "lab2", "--", "cksum", "c/model")
+    gate = blocker(laptop)
+    job = ok(laptop, "submit", "--after", f"{gate}:any", "--on", "lab2", "--", "cksum", "c/model")
     assert sum(each.sent_bytes() for each in lab) - before < SIZE / 8
     ok(laptop, "forget", producer)
-    ok(laptop, "release", job)
-    assert ok(laptop, "attach", job) == subprocess.check_output(["cksum", "c/model"], cwd=laptop.work, text=True).strip()
+    ok(laptop, "cancel", gate)
+    assert ok(laptop, "attach", job) == subprocess.check_output(["cksum", "c/model"], cwd=laptop.work,
+                                                                text=True).strip()
 
 
 def test_a_reader_runs_where_its_input_is_and_shares_its_file(lab):
@@ -81,7 +90,8 @@ def test_an_edit_does_not_unpack_data_that_another_job_uses(node):
     node.runs(first)
     write(node, {"code": "new", "lib/added": ""})
     os.remove(node.place.work / "lib/gone")
-    assert ok(node, "run", *shell("echo $(cat code data/7) $(ls lib) $(stat -c %h data/7); echo > made")) == "new7 added 1"
+    assert ok(node, "run",
+              *shell("echo $(cat code data/7) $(ls lib) $(stat -c %h data/7); echo > made")) == "new7 added 1"
     assert "made" in ok(node, "ls", "last") and "code" not in ok(node, "ls", "last")
     gate.open()
     assert ok(node, "attach", first) == "old"

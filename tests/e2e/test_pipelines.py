@@ -2,8 +2,6 @@
 import itertools
 import json
 import os
-import re
-import shlex
 
 import pytest
 from cluster import Cluster
@@ -225,10 +223,9 @@ def test_the_client_downloads_the_inputs_beyond_the_limit_of_a_job(place):
     assert output(place, submit(place, *inputs, script="cat all/*")) == "x\n" * 101
 
 
-def test_rerunning_a_pipeline_says_how_to_connect_the_new_jobs(place):
+def test_rerunning_a_pipeline_connects_the_new_jobs(place):
     producer = submit(place, script="echo $GPL_JOB_ID > in")
     dependent = submit(place, "--data", f"{producer}:in", script="cat in")
     done = place("rerun", f"{producer},{dependent}")
-    again = done.stdout.decode().split()[0]
-    [advice] = re.findall(r"run: gpl (rerun .*)", done.stderr.decode())
-    assert output(place, succeed(place, *shlex.split(advice)).strip()) == f"{again}\n"
+    again, reader = done.stdout.decode().split()
+    assert output(place, reader) == f"{again}\n"

@@ -11,7 +11,9 @@ from test_habits import job, said
 
 pytestmark = pytest.mark.keeps_files
 
-OWN_OPTIONS = {"failed", "missing", "resume", "as-it-was", "everyone", "json", "quiet", "peers", "help"}
+OWN_OPTIONS = {"failed", "missing", "resume", "as-it-was", "everyone", "json", "quiet", "peers", "help",
+               "generation", "append"}
+KEPT_OPTIONS = {"each-file", "chunk", "skip-existing"}  # a rerun refuses them
 SAMPLES = {"": "", "N": "2", "DUR": "1h", "SIZE": "1G"}  # by the placeholder in --help
 # For the job options that need more than a sample: a value, and after "|" the options of the original job.
 OPTIONS = {
@@ -94,6 +96,9 @@ def test_each_option_gives_the_job_that_submit_would_and_survives_another_change
     said(run, "serve", "--detach", "--allow-pending", "--name", "web", "--", "true")
     originals = {}
     for name, text in sorted(job_options(run, "rerun").items(), key=lambda item: item[0] == "no-git"):
+        if name in KEPT_OPTIONS:
+            assert b"keeps the files or chunks" in run("rerun", "last", "--" + name, *text.split()).stderr
+            continue
         value, _, needed = text.partition("|")
         change = ["--" + name, *value.split()]
         base = (*needed.split(), *["--allow-pending"] * (name != "allow-pending"))

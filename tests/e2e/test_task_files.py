@@ -4,9 +4,10 @@ import os
 
 import pytest
 from capabilities import needs
-from continuity import contents, node, shared_node, shell, write
+from continuity import contents, one_worker, shell, write
 from members import ok, refused
 
+node = pytest.fixture(one_worker)
 pytestmark = needs("uts_namespace")
 
 EACH = ("--each-file", "in/*.txt", "--out", "out/{stem}.up")

@@ -3,9 +3,10 @@ import os
 
 import pytest
 from capabilities import needs
-from continuity import contents, node, shared_node, shell, write
+from continuity import blocker, contents, one_worker, shell, write
 from members import ok
 
+node = pytest.fixture(one_worker)
 pytestmark = needs("uts_namespace")
 
 SHOW = shell("cd set; grep -r . | sort | xargs")
@@ -16,7 +17,8 @@ def test_a_renamed_directory_keeps_its_unchanged_files(node, options):
     write(node, {"base/config": "c", "base/weights": "w", "a/x": "1", "b/x": "2"})
     for name in "ab":
         os.utime(node.place.work / name / "x", (1, 1))
-    ok(node, "run", *options, "--out", ".", *shell("sleep 0.05; printf new > base/weights; mv base tuned; rm -r b; mv a b"))
+    ok(node, "run", *options, "--out", ".",
+       *shell("sleep 0.05; printf new > base/weights; mv base tuned; rm -r b; mv a b"))
     assert contents(node, "tuned") == {"config": "c", "weights": "new"}
     assert contents(node, "b") == {"x": "1"}
 
@@ -43,15 +45,17 @@ def test_there_is_no_warning_if_the_tasks_together_rewrite_every_file(node):
 
 @pytest.mark.parametrize("options", [(), ("--as-it-was",)])
 def test_a_repaired_pipeline_reads_the_old_and_the_new_tasks(node, tmp_path, options):
-    limit = tmp_path / "limit"
-    jobs = [node.submit("--hold", "--array", "0-2", *shell(
-        f"mkdir set; cp {limit} set/half$GPL_TASK_ID; [ $GPL_TASK_ID -le $(cat {limit}) ] && mv set/* set/$GPL_TASK_ID"))]
+    limit, gate = tmp_path / "limit", blocker(node)
+    jobs = [node.submit("--after", f"{gate}:any", "--array", "0-2", *shell(
+        f"mkdir set; cp {limit} set/half$GPL_TASK_ID; "
+        f"[ $GPL_TASK_ID -le $(cat {limit}) ] && mv set/* set/$GPL_TASK_ID"))]
     jobs.append(node.submit("--data", f"{jobs[0]}:set", *SHOW))
     for last in "012":
         limit.write_text(last)
-        if last != "0":
+        if last == "0":
+            ok(node, "cancel", gate)
+        else:
             jobs = ok(node, "rerun", *options, "--failed", *jobs).split()
-        node("release", jobs[0])
         node("wait", *jobs)
     assert ok(node, "logs", jobs[1]) == "0:0 1:1 2:2"
     assert ok(node, "attach", ok(node, "rerun", *options, jobs[1])) == "0:0 1:1 2:2"
@@ -65,9 +69,11 @@ def test_a_task_that_was_not_repaired_is_named(node):
 
 
 def test_the_whole_directory_includes_the_work_of_the_job_that_was_resumed(node):
-    job = node.submit("--checkpoint", "ck", *shell('mkdir -p ck set; echo >> ck/n; echo x > set/$(wc -l < ck/n); [ $0 = ok ]'))
+    job = node.submit("--checkpoint", "ck",
+                      *shell('mkdir -p ck set; echo >> ck/n; echo x > set/$(wc -l < ck/n); [ $0 = ok ]'))
     node("wait", job)
-    assert ok(node, "run", "--data", ok(node, "rerun", "--resume", "--append", job, "--", "ok") + "+:set", *SHOW) == "1:x 2:x"
+    assert ok(node, "run", "--data", ok(node, "rerun", "--resume", "--append", job, "--", "ok") + "+:set",
+              *SHOW) == "1:x 2:x"
 
 
 def test_both_versions_of_an_output_that_started_again_are_kept(node):
@@ -76,7 +82,8 @@ def test_both_versions_of_an_output_that_started_again_are_kept(node):
     for command in (("run", "--data", f"{job}:rows.txt", "--", "true"), ("get", job, "rows.txt")):
         assert f"'gpl get {job} gpl-earlier'".encode() in node(*command, check=True).stderr
     ok(node, "get", job, "gpl-earlier")
-    assert list(contents(node, "gpl-earlier").values()) == ["1\n"] and (node.place.work / "rows.txt").read_text() == "2\n"
+    assert list(contents(node,
+                         "gpl-earlier").values()) == ["1\n"] and (node.place.work / "rows.txt").read_text() == "2\n"
 
 
 def test_the_layers_of_a_queued_job_survive_forget_and_prune(node):
@@ -84,7 +91,8 @@ def test_the_layers_of_a_queued_job_survive_forget_and_prune(node):
     first = node.submit(*shell("echo 1 > set/a"))
     second = node.submit("--data", f"{first}+:set", *shell("echo 2 > set/b"))
     ok(node, "wait", second)
-    third = node.submit("--hold", "--data", f"{second}+:set", *SHOW)
-    for command in (("forget", first), ("data", "prune"), ("release", third)):
+    gate = blocker(node)
+    third = node.submit("--after", f"{gate}:any", "--data", f"{second}+:set", *SHOW)
+    for command in (("forget", first), ("data", "prune"), ("cancel", gate)):
         ok(node, *command)
     assert ok(node, "attach", third) == "a:1 b:2 kept:unique"
