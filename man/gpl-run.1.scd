@@ -1131,7 +1131,8 @@ that match. They are restored on top of the job's files, so *gpl rerun --resume*
 your edited code.
 
 Until the job succeeds, the _previous generation_ is kept too: the checkpoint before the last
-change to anything but logs and much smaller files. An attempt that fails within 10 minutes, and before a periodic
+change to anything but logs. For 10 minutes, much smaller files of up to 1 MiB do not count either.
+An attempt that fails within 10 minutes, and before a periodic
 save, does not displace it. It gets no new copy if a machine is lost. See *--generation* in
 *gpl-rerun*(1).
 

@@ -144,3 +144,18 @@ def test_a_torn_file_of_a_pattern_is_not_the_result(node):
     node("run", "--checkpoint", ".", "--out", "ck", *attempts("mkdir ck; echo whole > ck/state",
                                                               "exec 3> ck/state; kill -9 $$"))
     assert contents(node, "ck") == {"state": "whole\n"}
+
+
+def test_one_large_change_does_not_freeze_the_previous_generation(node):
+    job = node.submit("--checkpoint", ".", "--checkpoint-every", "1s", *shell(
+        f"for n in 1 2 3; do echo $n > new; truncate -s 2M new; [ $n != 2 ] || truncate -s 30M cache; mv new state; "
+        f"until [ -e {node.place.work}/go$n ]; do sleep 0.1; done; done; echo torn > state; exit 1"))
+
+    def resumed(*options):
+        return node("attach", ok(node, "rerun", "--resume", *options, job, "--", "head", "-1", "state")).stdout
+
+    for step in "123":
+        eventually(lambda: resumed() == f"{step}\n".encode(), 60, f"save {step}")
+        write(node, {f"go{step}": ""})
+    node("wait", job)
+    assert resumed("--generation", "previous") == b"3\n"

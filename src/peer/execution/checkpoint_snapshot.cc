@@ -101,14 +101,13 @@ class CheckpointSnapshot {
     }
     // Without the list, the keeper only suspects more files.
     (void)folder_.write_logs(logs);
-    // A status file that changes after a torn save must not displace the whole one.
-    constexpr std::uint64_t max_size_ratio = 10;
-    const Result<artifact::Manifest> older =
-        order_.older.empty() ? before : load_or_empty(store_, order_.older);
     const std::optional<std::uint64_t> change = largest_change(before, manifest_of(saved_), logs);
-    return change &&
-           (!older.ok() ||
-            *change >= largest_change(older.value(), before, logs).value_or(0) / max_size_ratio);
+    // A status file that changes soon after a torn save must not displace the whole one.
+    constexpr std::uint64_t max_side_file_bytes = std::uint64_t{1} << 20U;
+    constexpr std::uint64_t max_size_ratio = 10;
+    if (!change || *change > max_side_file_bytes || order_.older.empty()) return change.has_value();
+    const artifact::Manifest older = load_or_empty(store_, order_.older).value_or({});
+    return *change >= largest_change(older, before, logs).value_or(0) / max_size_ratio;
   }
 
   /// The size of the largest file that differs, in either version.

@@ -37,7 +37,7 @@ struct CheckpointOrder {
   /// Saves only a session's edits, and carries on the rest of `previous`.
   bool skips_directory = false;
   std::set<std::string> long_open = {};  ///< files that the job wrote throughout the last save
-  ContentId older = {};                  ///< the previous generation
+  ContentId older = {};                  ///< the previous generation, if it is recent
   std::shared_ptr<std::map<std::string, std::uint64_t>> first_sizes = {};  ///< of `written`
   std::set<Fence> attempts_with_results = {};  ///< earlier ones, whose declared files are stored
 };

@@ -16,6 +16,8 @@ namespace {
 
 constexpr Duration save_again_after = seconds(1);
 constexpr int most_quick_saves = 120;
+/// A job whose checkpoint is torn fails within this time.
+constexpr Duration max_load_time = seconds(600);
 
 /// A session with very many files spends about 5% of the time on finding its edits.
 Duration pause_between_saves(const JobRecord& job, Duration last_save) {
@@ -103,6 +105,7 @@ void Checkpoints::take(const Fence& attempt) {
   const JobRecord& job = *state->find_job(saving.job);
   const bool has_edits = saves_edits(job);
   saving.started_at = deps_.local.loop.now();
+  if (!saving.generation_at) saving.generation_at = saving.started_at;
   // A pattern may match the edits.
   saving.skips_directory =
       has_edits && (!job.description->checkpoint ||
@@ -134,7 +137,10 @@ void Checkpoints::take(const Fence& attempt) {
       .saves_edits = has_edits,
       .skips_directory = saving.skips_directory,
       .long_open = saving.long_open,
-      .older = latest != nullptr && *latest->older ? (*latest->older)->tree : "",
+      .older = latest != nullptr && *latest->older &&
+                       saving.started_at < *saving.generation_at + max_load_time
+                   ? (*latest->older)->tree
+                   : "",
       .first_sizes = saving.first_sizes,
       .attempts_with_results = std::move(with_results)};
   deps_.pool.ask(
@@ -146,6 +152,8 @@ void Checkpoints::take(const Fence& attempt) {
        is_frequent = saving.skips_directory || *job.description->checkpoint->is_pattern](
           const Result<StoredCheckpoint>& stored) {
         Saving& current = saving_.at(attempt);
+        if (stored.ok() && stored.value().is_new_generation)
+          current.generation_at = current.started_at;
         current.scan_time = is_frequent ? deps_.local.loop.now() - current.started_at : Duration{};
         stored.ok() ? copy(attempt, stored.value()) : finish(attempt, stored.error());
       },
@@ -155,7 +163,7 @@ void Checkpoints::take(const Fence& attempt) {
 command::Checkpoint::Keeps Checkpoints::choose_older(const Fence& attempt, const JobRecord& job,
                                                      const StoredCheckpoint& stored) const {
   using Keeps = command::Checkpoint::Keeps;
-  constexpr Duration max_load_time = seconds(600);
+
   const command::Checkpoint* before = job.latest_save_of(attempt.task);
   const LocalAttempt* own = deps_.attempts.find(attempt);
   const bool is_last = saving_.at(attempt).is_last;

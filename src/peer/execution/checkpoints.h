@@ -79,8 +79,9 @@ class Checkpoints {
     Moment directory_due = {};        ///< until then, a session saves only its edits
     bool skips_directory = false;     ///< the latest save
     std::shared_ptr<std::map<std::string, std::uint64_t>> first_sizes = {};
-    std::set<std::string> long_open = {};  ///< see CheckpointOrder
-    std::string reported = {};             ///< the failure that the job was last told of
+    std::set<std::string> long_open = {};      ///< see CheckpointOrder
+    std::string reported = {};                 ///< the failure that the job was last told of
+    std::optional<Moment> generation_at = {};  ///< of the latest new one, or of the first save
   };
 
   void save_after(const Fence& attempt, Duration pause);
