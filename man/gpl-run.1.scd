@@ -1128,7 +1128,7 @@ machines. An empty _DIR_ never replaces a checkpoint.
 With a dot, the checkpoint has everything that the job has created, changed or deleted in its
 copy of the project, except for _.git_. With a glob that contains \* or ?, it has the changes
 that match. They are restored on top of the job's files, so *gpl rerun --resume* still takes
-your edited code.
+your edited code. If the job has changed the content of a file too, its version wins, with a warning.
 
 Until the job succeeds, the _previous generation_ is kept too: the checkpoint before the last
 change to anything but logs. For 10 minutes, much smaller files of up to 1 MiB do not count either.

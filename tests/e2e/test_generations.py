@@ -159,3 +159,14 @@ def test_one_large_change_does_not_freeze_the_previous_generation(node):
         write(node, {f"go{step}": ""})
     node("wait", job)
     assert resumed("--generation", "previous") == b"3\n"
+
+
+def test_an_edit_wins_unless_the_job_has_changed_the_content_too(node):
+    write(node, {"job.sh": "echo job > both; exit 1", "both": "0"})
+    job = node.submit("--checkpoint", ".", *shell("chmod +x job.sh; ./job.sh"))
+    node("wait", job)
+    for version in "12":
+        write(node, {"job.sh": f"echo {version} $(cat both)", "both": version})
+        job = ok(node, "rerun", "--resume", job)
+        done = node("attach", job, check=True)
+        assert done.stdout.decode() == f"{version} job\n" and b"'both' changed both" in done.stderr

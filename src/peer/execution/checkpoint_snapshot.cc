@@ -133,12 +133,18 @@ class CheckpointSnapshot {
   }
 
   /// Starts from the changes that earlier attempts have made.
-  Status carry_changes(const std::vector<std::string>& removed) {
+  Status carry_changes(const ChangedFiles& own) {
     const Result<artifact::Manifest> earlier = load_or_empty(store_, staged_changes());
     if (!earlier.ok()) return earlier.error();
     for (const artifact::TreeEntry& entry : earlier.value().entries)
-      if (is_removal(entry) || artifact::covers(wish_, entry.path)) place_entry(saved_, entry);
-    for (const std::string& path : removed) add_removal(saved_, path);
+      if (describes_change(entry) || artifact::covers(wish_, entry.path))
+        place_entry(saved_, entry);
+    for (const std::string& path : own.removed) add_removal(saved_, path);
+    for (const artifact::Entry& entry : own.entries)
+      if (const artifact::TreeEntry* staged = staged_.tree()->manifest.find(entry.path);
+          staged != nullptr && staged->type == artifact::EntryType::file &&
+          !saved_.contains(entry.path))
+        add_original(saved_, *staged);
     return success();
   }
 
@@ -199,8 +205,7 @@ class CheckpointSnapshot {
 
   Status take_directory(const ChangedFiles& before, CheckpointWriters& writers,
                         artifact::Intake& intake) {
-    if (Status carried = *wish_.is_pattern ? carry_changes(before.removed) : success();
-        !carried.ok())
+    if (Status carried = *wish_.is_pattern ? carry_changes(before) : success(); !carried.ok())
       return carried;
     Result<artifact::TreeSnapshot> taken = snapshot(before.entries, "directory", intake);
     if (!taken.ok()) return taken.error();

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <cstddef>
 #include <filesystem>
+#include <utility>
 #include <vector>
 
 #include "gpl/artifact/checkpoint_paths.h"
+#include "gpl/artifact/intake.h"
 #include "gpl/attempt/attempt_folder.h"
 #include "gpl/attempt/saves.h"
 #include "gpl/core/job_paths.h"
@@ -15,9 +17,8 @@ namespace {
 
 using attempt::saved_outputs_prefix;
 
-namespace {
-
 constexpr const char* removals_directory = ".gpl/removed";
+constexpr const char* originals_directory = ".gpl/originals";
 constexpr const char* applied_changes_link = ".gpl/resumed";
 
 void place_link(EntriesByPath& entries, std::string path, std::string target) {
@@ -25,7 +26,9 @@ void place_link(EntriesByPath& entries, std::string path, std::string target) {
               {std::move(path), artifact::EntryType::symlink, 0, 0, 0, {}, std::move(target)});
 }
 
-}  // namespace
+std::string original_link_of(const std::string& path) {
+  return originals_directory + ("/" + artifact::digest_of(path).hex());
+}
 
 }  // namespace
 
@@ -124,6 +127,32 @@ bool is_removal(const artifact::TreeEntry& entry) {
   return is_at_or_below(entry.path, removals_directory);
 }
 
+void add_original(EntriesByPath& changes, const artifact::TreeEntry& file) {
+  place_link(changes, original_link_of(file.path), artifact::file_id(file).hex());
+}
+
+bool describes_change(const artifact::TreeEntry& entry) {
+  return is_removal(entry) || is_at_or_below(entry.path, originals_directory);
+}
+
+std::vector<std::string> rebase_changes(EntriesByPath& changes, const artifact::Manifest& tree) {
+  std::vector<std::string> conflicts;
+  for (auto& [path, saved] : changes) {
+    const artifact::TreeEntry* current = tree.find(path);
+    if (current == nullptr || current->type != artifact::EntryType::file) continue;
+    const auto link = changes.find(original_link_of(path));
+    if (link == changes.end()) continue;
+    const std::string original =
+        std::exchange(link->second.link_target, artifact::file_id(*current).hex());
+    if (original == link->second.link_target || saved.chunks == current->chunks) continue;
+    if (saved.type == current->type && artifact::file_id(saved).hex() == original)
+      saved.mode = std::exchange(saved, *current).mode;
+    else
+      conflicts.push_back(path);
+  }
+  return conflicts;
+}
+
 artifact::Manifest with_changes(const artifact::Manifest& tree, const artifact::Manifest& changes,
                                 const artifact::Digest& id) {
   EntriesByPath entries = entries_by_path(tree);
@@ -131,7 +160,7 @@ artifact::Manifest with_changes(const artifact::Manifest& tree, const artifact::
     if (is_removal(entry) && entries.erase(entry.link_target) > 0)
       erase_below(entries, entry.link_target);
   for (const artifact::TreeEntry& entry : changes.entries)
-    if (!is_removal(entry)) place_entry(entries, entry);
+    if (!describes_change(entry)) place_entry(entries, entry);
   place_link(entries, applied_changes_link, id.hex());
   return manifest_of(std::move(entries));
 }

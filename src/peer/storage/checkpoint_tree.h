@@ -47,6 +47,13 @@ EntriesByPath saved_part_of(const artifact::Manifest& checkpoint, const Checkpoi
 /// below .gpl/removed.
 void add_removal(EntriesByPath& changes, const std::string& path);
 bool is_removal(const artifact::TreeEntry& entry);
+/// Records the content of a staged file that the job has changed, below .gpl/originals.
+void add_original(EntriesByPath& changes, const artifact::TreeEntry& file);
+/// Whether the entry is one of those two kinds, and so no file of the job.
+bool describes_change(const artifact::TreeEntry& entry);
+/// Adapts the changes to a tree that the user may have edited. An edit wins if the job changed only
+/// the file's metadata. Returns the paths of the other edits, which the changes replace.
+std::vector<std::string> rebase_changes(EntriesByPath& changes, const artifact::Manifest& tree);
 /// Applies such a checkpoint. The result names it, for `applied_changes`.
 artifact::Manifest with_changes(const artifact::Manifest& tree, const artifact::Manifest& changes,
                                 const artifact::Digest& id);

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "gpl/core/job_paths.h"
+#include "gpl/core/text.h"
 #include "peer/execution/preparation/task_trees.h"
 #include "peer/storage/checkpoint_tree.h"
 
@@ -74,8 +76,7 @@ void AttemptTree::add_task_file(TaskFiles& task_files) {
       }));
 }
 
-Result<std::vector<ContentId>> AttemptTree::Composition::store(
-    const artifact::ChunkStore& chunks) const {
+Result<std::vector<ContentId>> AttemptTree::Composition::store(const artifact::ChunkStore& chunks) {
   const bool is_pattern = job->checkpoint && *job->checkpoint->is_pattern;
   const Result<artifact::Manifest> shared = load_or_empty(chunks, base);
   const Result<artifact::Manifest> saved =
@@ -87,11 +88,19 @@ Result<std::vector<ContentId>> AttemptTree::Composition::store(
   if (!of_first_node.empty()) {
     const Result<artifact::Manifest> changes = load_or_empty(chunks, of_first_node);
     if (!changes.ok()) return changes.error();
-    tree = with_changes(tree, changes.value(), {});
+    EntriesByPath first = entries_by_path(changes.value());
+    rebase_changes(first, tree);
+    tree = with_changes(tree, manifest_of(std::move(first)), {});
   }
   forget_applied_changes(tree);
   EntriesByPath entries = entries_by_path(saved.value());
   for (const artifact::TreeEntry& entry : unsaved) place_entry(entries, entry);
+  if (const std::vector<std::string> lost = rebase_changes(entries, tree);
+      !lost.empty() && of_first_node.empty())
+    fetched.remark += "gpl: warning: " + printable(in_quotes(relative_path(lost.front()))) +
+                      (lost.size() > 1 ? " and " + counted(lost.size() - 1, "other file") : "") +
+                      " changed both in your directory and in the job. The job uses the version in "
+                      "its checkpoint\n";
   std::vector<ContentId> trees;
   if (!entries.empty()) {
     const artifact::Manifest changes = manifest_of(std::move(entries));

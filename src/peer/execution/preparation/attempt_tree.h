@@ -32,7 +32,7 @@ class AttemptTree {
     std::vector<artifact::TreeEntry> unsaved = {};
 
     /// Returns the trees to pin. The last one is to be staged.
-    Result<std::vector<ContentId>> store(const artifact::ChunkStore& chunks) const;
+    Result<std::vector<ContentId>> store(const artifact::ChunkStore& chunks);
   };
 
   void add_task_file(TaskFiles& task_files);
