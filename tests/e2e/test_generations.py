@@ -170,3 +170,27 @@ def test_an_edit_wins_unless_the_job_has_changed_the_content_too(node):
         job = ok(node, "rerun", "--resume", job)
         done = node("attach", job, check=True)
         assert done.stdout.decode() == f"{version} job\n" and b"'both' changed both" in done.stderr
+
+
+def test_a_job_that_is_resumed_from_its_files_keeps_its_deletions(node):
+    write(node, {"todo/a": "1", "todo/b": "2"})
+    ok(node, "run", "--", "mv", "todo/a", "done")
+    assert ok(node, "attach", ok(node, "rerun", "--resume", "--checkpoint", ".", "last", *shell(SHOW))) == \
+        "done:1 todo/b:2"
+
+
+@needs("mount_namespace")
+def test_the_whole_directory_lacks_what_a_lost_attempt_has_deleted(gpl, run):
+    with Cluster(gpl, run.base, 1, ["cpus = 4"]) as cluster:
+        node = cluster.nodes[0]
+        write(node, {"set/a": "1", "set/b": "2"})
+        jobs = [node.submit("--checkpoint", path, "--checkpoint-every", "1s", *shell("mv set/a set/c; sleep 600"))
+                for path in (".", "set")]
+        for job in jobs:
+            eventually(lambda: node("attach", ok(node, "rerun", "--resume", job, "--", "cat", "set/c")).stdout, 60)
+        node.lose()
+        node.boot()
+        for job in jobs:
+            node("wait", job)
+            resumed = ok(node, "rerun", "--resume", job, "--", "true")
+            assert ok(node, "run", "--data", f"{resumed}+:set", "--", "ls", "set").split() == ["b", "c"]

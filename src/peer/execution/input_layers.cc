@@ -117,7 +117,10 @@ class LayerStack {
       if (!missing.tasks.empty() && !find_task(listed, missing.tasks, TaskFate::counts) &&
           !find_task(listed, missing.tasks, TaskFate::resumed))
         continue;
-      if (is_top || missing.cause != wire::MissingFiles::Cause::interrupted)
+      // Such an attempt was lost, and a later job has continued from its checkpoint.
+      if (is_top || (missing.cause != wire::MissingFiles::Cause::interrupted &&
+                     (missing.cause != wire::MissingFiles::Cause::unverified ||
+                      find_task(listed, missing.tasks, TaskFate::counts))))
         some.missing->push_back(missing);
       else if (!missing.message.empty())
         result_.warnings.push_back(missing.message);
@@ -213,6 +216,12 @@ Result<LayeredInput> select_unsaved(const CheckpointWish& checkpoint, TaskId tas
         file, is_covered(file) ? file.path : tree_path_of({file.attempt, file.path})));
     if (!file.is_link) unsaved.parts.front().files.push_back(file);
   }
+  // The checkpoint of a directory replaces the staged files to which these refer.
+  EntriesByPath removals;
+  if (*checkpoint.is_pattern || earlier.job.checkpoints.empty())
+    for (const auto& [remover, path] : earlier.listing->removed)
+      if (remover == task && artifact::covers(checkpoint, path)) add_removal(removals, path);
+  for (auto& [path, entry] : removals) unsaved.selected.entries.push_back(std::move(entry));
   if (unsaved.selected.entries.empty())
     unsaved.warnings.push_back(name_of_job(earlier.job.id) + " left no unsaved files in " +
                                in_quotes(relative_path(checkpoint.folder)));

@@ -146,6 +146,8 @@ class ResultMerger {
   }
 
   void add_removal(const wire::ResultFile& file) {
+    if (comes_from_checkpoint(file))
+      return static_cast<void>(merged_.removed.emplace(file.task, file.path));
     listed_attempts_.insert(file.attempt);
     const auto& checkpoint = query_.job.description->checkpoint;
     if (!unverified_attempts_.contains(file.attempt) &&

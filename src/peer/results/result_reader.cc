@@ -83,6 +83,29 @@ bool is_in_checkpoint_directory(const JobDescription& job, const std::string& pa
   return job.checkpoint && artifact::covers(*job.checkpoint, path);
 }
 
+/// The staged paths that were deleted before the checkpoint. Their attempt may have been lost.
+void list_removals(const artifact::ChunkStore& store, const JobDescription& job,
+                   const command::Checkpoint& checkpoint, const artifact::Manifest& input,
+                   std::vector<wire::ResultFile>& files) {
+  // Only a cluster that gives jobs a layout can list removals.
+  if (!job.checkpoint || *checkpoint.has_only_outputs || layout_of(job.spec).directory.empty())
+    return;
+  const Result<artifact::Manifest> tree = load_tree(store, checkpoint.tree);
+  if (!tree.ok()) return;
+  const auto add = [&](const std::string& path) {
+    wire::ResultFile& file = files.emplace_back(wire::ResultFile{checkpoint.attempt.task, path});
+    file.attempt = checkpoint.attempt;
+    file.stored->emplace().is_from_checkpoint = true;
+    file.is_removed = true;
+  };
+  for (const artifact::TreeEntry& entry : tree.value().entries)
+    if (is_removal(entry) && lies_in_a_folder(entry.link_target)) add(entry.link_target);
+  if (*job.checkpoint->is_pattern) return;
+  for (const artifact::TreeEntry& entry : input.entries)
+    if (artifact::covers(*job.checkpoint, entry.path) && tree.value().find(entry.path) == nullptr)
+      add(entry.path);
+}
+
 /// Where one requested chunk may be. A checkpoint is tried if the collected file fails.
 struct ChunkSource {
   artifact::Digest id;
@@ -256,10 +279,12 @@ void ResultReader::list(JobId id, std::optional<TaskRange> tasks, const Ticket& 
        listing = std::move(listing), self]() mutable {
         Result<artifact::Manifest> input = load_tree(store, description->tree);
         if (!input.ok()) input = artifact::Manifest();
-        for (const command::Checkpoint& checkpoint : checkpoints)
+        for (const command::Checkpoint& checkpoint : checkpoints) {
           for (wire::ResultFile& file :
                list_checkpoint(store, *description, checkpoint, input.value(), self))
             listing.files.push_back(std::move(file));
+          list_removals(store, *description, checkpoint, input.value(), listing.files);
+        }
         return std::move(listing);
       },
       std::move(done));
