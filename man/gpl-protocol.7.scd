@@ -516,7 +516,7 @@ below@5, with earlier@5)
 	has missing files, or one minute with _attached_. _Tasks_ limits the list to a
 	range. With _only stored_, a peer lists at once what it has collected.
 	With _source_, the response lists the job's submitted tree instead, including its
-	directories. A machine with the role worker may not request it.
+	directories. A machine with the role worker may request only the layers of its jobs.
 	_Below_ limits a source to one path. _With earlier_ adds the versions that a resumed
 	attempt has replaced, below gpl-earlier.
 

@@ -1,17 +1,25 @@
 #pragma once
 
 #include <algorithm>
+#include <optional>
 
 #include "gpl/core/cluster_state.h"
 
 namespace gpl {
 
-/// Whether an input of the job needs output files of `producer`.
+/// The job from whose unsaved files this one resumes, if any.
+inline std::optional<JobId> unsaved_origin(const JobDescription& job) {
+  if (!job.checkpoint || *job.checkpoint->generation != Generation::unsaved) return std::nullopt;
+  return *job.checkpoint->rerun_of;
+}
+
+/// Whether the job needs output files of `producer`.
 inline bool consumes(const JobRecord& job, JobId producer) {
-  return std::ranges::any_of(*job.description->spec.inputs, [&](const JobInput& input) {
-    return input.job == producer ||
-           std::ranges::count(*input.layers, producer, &InputLayer::job) > 0;
-  });
+  return unsaved_origin(*job.description) == producer ||
+         std::ranges::any_of(*job.description->spec.inputs, [&](const JobInput& input) {
+           return input.job == producer ||
+                  std::ranges::count(*input.layers, producer, &InputLayer::job) > 0;
+         });
 }
 
 /// Whether an unfinished job needs files that `producer` was submitted with.

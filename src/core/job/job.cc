@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "core/job/job_checks.h"
+#include "gpl/core/consumers.h"
 #include "gpl/core/grid.h"
 #include "gpl/core/job_fields.h"
 #include "gpl/core/job_kind.h"
@@ -23,6 +24,9 @@ Status validate_checkpoint(const JobDescription& job) {
   if (!job.checkpoint) return success();
   if (*job.checkpoint->generation != Generation::latest && !*job.checkpoint->resumes)
     return invalid_job("generation: requires --resume");
+  if (const auto origin = unsaved_origin(job);
+      origin && std::ranges::count(job.after, *origin, &Dependency::job) == 0)
+    return invalid_job("generation: the job that left the files is not a dependency");
   // The other nodes would combine their newer files with the saved ones of node 0.
   if (*job.checkpoint->generation == Generation::unsaved && *job.checkpoint->is_pattern &&
       is_gang(job))

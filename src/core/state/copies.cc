@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "gpl/core/consumers.h"
 #include "gpl/core/peer_view.h"
 #include "gpl/core/prng.h"
 
@@ -178,7 +179,8 @@ std::vector<CopyItem> tree_items(const ClusterState& state, const JobRecord& job
   if (!repairs_copies(state)) return items;
   const JobDescription& description = *job.description;
   const TaskId first = tasks_of(description.shape).first;
-  if (!job.has_ended() && (!description.spec.secrets.empty() || !trees_of(description).empty())) {
+  if ((!job.has_ended() || has_source_consumer(state, job.id)) &&
+      (!description.spec.secrets.empty() || !trees_of(description).empty())) {
     std::vector<PeerId> holders = *job.input_copies;
     holders.insert(holders.begin(), job.submitter.peer);
     items.push_back({CopyKind::inputs,

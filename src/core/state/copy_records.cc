@@ -43,7 +43,9 @@ void update_row(const State& state, const command::Copied& copied, StoredTasks& 
 
 bool record_inputs(State& state, const command::Copied& copied) {
   const JobRecord& job = *state.jobs.find(copied.job);
-  if (job.has_ended() || copied.holder == job.submitter.peer) return false;
+  // An ended job's files can be a layer of another job's input.
+  const bool has_layers = state.counters.feature_level >= decltype(JobInput::layers)::added_in;
+  if ((job.has_ended() && !has_layers) || copied.holder == job.submitter.peer) return false;
   std::vector<PeerId> holders = *job.input_copies;
   update_holders(state, copied, MoreCopies::max_holders, holders);
   if (holders == *job.input_copies) return false;

@@ -13,8 +13,9 @@ namespace {
 
 std::string name_of_copy(const JobRecord& job, CopyKind kind, std::vector<TaskRange> tasks) {
   if (kind == CopyKind::inputs)
-    return std::string(job.description->spec.secrets.empty() ? "the input files"
-                                                             : "the input files and secrets") +
+    return std::string(job.has_ended() || job.description->spec.secrets.empty()
+                           ? "the input files"
+                           : "the input files and secrets") +
            " of " + name_of_job(job.id);
   const char* what = kind == CopyKind::output       ? "the output of "
                      : kind == CopyKind::files      ? "the --out files of "

@@ -17,6 +17,10 @@ SourceSearch::SourceSearch(const ResultSearch::Dependencies& dependencies,
     // A machine with the role worker could forge the files.
     if (!queries_others || peer == deps_.local.identity.peer || state.roster().is_worker(peer))
       continue;
+    if (!deps_.mesh.is_up(peer) &&
+        (peer == job.submitter.peer || std::ranges::count(*job.input_copies, peer) > 0 ||
+         std::ranges::count(*job.attempt_peers, peer, &JobWorker::id) > 0))
+      may_return_ = true;
     if (!deps_.mesh.is_up(peer))
       unavailable_.push_back(deps_.names.of(peer));
     else
@@ -42,8 +46,10 @@ void SourceSearch::query_next() {
 }
 
 void SourceSearch::take(PeerId peer, Result<wire::Answer> response) {
-  if (!response.ok() || std::holds_alternative<wire::Again>(response.value()))
+  if (!response.ok() || std::holds_alternative<wire::Again>(response.value())) {
     unavailable_.push_back(deps_.names.of(peer));
+    may_return_ = true;
+  }
   auto* page = response.ok() ? std::get_if<wire::Results>(&response.value()) : nullptr;
   if (page == nullptr) return query_next();
   std::ranges::move(page->files, std::back_inserter(files_));

@@ -24,7 +24,7 @@ class SourceSearch {
   SourceSearch& operator=(const SourceSearch&) = delete;
 
   /// After Code::not_found: whether a peer that may have them did not respond.
-  bool may_return() const { return !unavailable_.empty(); }
+  bool may_return() const { return may_return_; }
 
  private:
   void query_next();
@@ -38,6 +38,7 @@ class SourceSearch {
   std::deque<PeerId> candidates_;
   std::vector<std::string> unavailable_;  ///< names of the peers that could not be queried
   std::vector<wire::ResultFile> files_;   ///< of the pages so far
+  bool may_return_ = false;
   FarSessions::Number request_ = 0;
   Ticket ticket_;
 };

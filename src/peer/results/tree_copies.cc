@@ -23,7 +23,7 @@ Holding TreeCopies::holding(const CopyItem& item, TaskId) const {
     return deps_.trees.is_pinned_for(item.job, tree);
   });
   const bool needs_secrets =
-      item.kind == CopyKind::inputs && !job->description->spec.secrets.empty();
+      item.kind == CopyKind::inputs && !job->has_ended() && !job->description->spec.secrets.empty();
   return has_trees && (!needs_secrets || deps_.secrets.has(job->request)) ? Holding::whole
                                                                           : Holding::absent;
 }

@@ -53,9 +53,8 @@ class JobTrees {
                    const std::function<bool(const JobRecord&)>& matches) const;
   void pin(JobId job, const ContentId& tree);
   void unpin(JobId job, const ContentId& tree);
-  /// The trees that are pinned for the job, except its checkpoints. There are none while another
-  /// job
-  /// needs them.
+  /// The trees that are pinned for the job, except its checkpoints. There are none while
+  /// another job needs them.
   std::set<ContentId> pinned_inputs(const JobRecord& job) const;
   /// The job needs these no more: what nobody else does leaves the disk, and then `done` is told.
   void free(JobId job, std::vector<ContentId> trees, std::function<void()> done);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <type_traits>
 
+#include "gpl/core/consumers.h"
 #include "gpl/core/environment_builds.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/session_edits.h"
@@ -117,10 +118,7 @@ bool has_layer(const JobRecord& job, bool only_lists,
 }
 
 bool has_input_from(const JobRecord& job, JobId producer, bool only_lists) {
-  const auto& checkpoint = job.description->checkpoint;
-  return std::ranges::count(*job.description->spec.inputs, producer, &JobInput::job) > 0 ||
-         (checkpoint && *checkpoint->generation == Generation::unsaved &&
-          *checkpoint->rerun_of == producer) ||
+  return consumes(job, producer) ||
          has_layer(job, only_lists, [&](const InputLayer& layer) { return layer.job == producer; });
 }
 

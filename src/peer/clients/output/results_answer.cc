@@ -136,7 +136,7 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
 
   void list_source() {
     has_started_ = true;
-    const JobRecord* job = session().job_for(question(), request_.job, true);
+    const JobRecord* job = session().job_for(question(), request_.job, !session().caller().is_peer);
     if (job == nullptr) return;
     source_search_.emplace(
         context().search, *context().replicated.known_state(), *job, !session().caller().is_peer,
