@@ -107,3 +107,15 @@ def test_the_whole_directory_has_the_inputs_and_the_outputs_of_skipped_tasks(nod
     job = node.submit(*EACH, "--skip-existing", *shell("tr b B < {} > out/{stem}.up"))
     assert ok(node, "run", "--data", f"{job}+:out", "--data", f"{job}+:in", *shell("cat in/* out/*")) == "bAB"
     assert b"lacks 1 file" in node("run", "--data", f"{job}:out", "--", "true", check=True).stderr
+
+
+def test_the_whole_directory_of_a_repair_has_the_files_of_the_other_tasks(node):
+    write(node, {"cases/a/in": "", "cases/b/in": "", "cases/b/bad": ""})
+    job = node.submit("--each-file", "cases/*", *shell("cd {}; [ ! -e bad ] && touch out"))
+    node("wait", job)
+    os.remove(node.place.work / "cases/b/bad")
+    job = ok(node, "rerun", "--failed", job)
+    reader = ("--data", f"{job}+:cases", *shell("cd cases; echo */*"))
+    assert ok(node, "run", *reader) == "a/in a/out b/in b/out"
+    assert sorted(ok(node, "run", "--array", "0-1", "--after", f"{job}:each", *reader).splitlines()) == [
+        "[0] a/in a/out", "[1] b/in b/out"]

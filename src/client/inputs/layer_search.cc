@@ -44,12 +44,15 @@ Result<InputLayers> staged_layers(Session& session, const JobDescription& job,
       layers.push_back(std::move(layer));
     }
   }
-  if (!job.tree.empty()) layers.push_back({input.job, input.path, input.name, {}, true});
+  if (!job.tree.empty())
+    layers.push_back({input.job, input.path, input.name, *input.tasks, true, true});
   return layers;
 }
 
-/// The output files of the jobs that it resumes, or of which it repeats some tasks.
-Result<InputLayers> continued_layers(Session& session, JobDescription job, const JobInput& input) {
+/// The output files of the jobs that it resumes, or of which it repeats some tasks. A rerun has
+/// only the files of its own tasks of --each-file, so `sources` gets those of these jobs.
+Result<InputLayers> continued_layers(Session& session, JobDescription job, const JobInput& input,
+                                     InputLayers& sources) {
   InputLayers layers;
   for (std::vector<JobId> later = {input.job}; layers.size() <= InputLayer::max_count;) {
     const JobId earlier =
@@ -63,6 +66,8 @@ Result<InputLayers> continued_layers(Session& session, JobDescription job, const
                   {earlier, input.path, input.name, *input.tasks, false, true, later});
     later.push_back(earlier);
     job = std::move(described).value();
+    if (!tree_of(job, DataSet::Kind::task_files).empty())
+      sources.insert(sources.begin(), layers.front())->is_source = true;
   }
   return layers;
 }
@@ -77,10 +82,11 @@ Status find_layers(Session& session, JobInput& input, bool has_earlier_tasks) {
   const Result<JobDescription> job = describe_producer(session, input.job);
   if (!job.ok()) return continues ? job.error() : success();
   const Result<InputLayers> staged = staged_layers(session, job.value(), input);
-  const Result<InputLayers> continued = continued_layers(session, job.value(), input);
+  InputLayers all;
+  const Result<InputLayers> continued = continued_layers(session, job.value(), input, all);
   if (*input.is_whole && !staged.ok()) return staged.error();
   if (continues && !continued.ok()) return continued.error();
-  InputLayers all = staged.ok() ? staged.value() : InputLayers();
+  if (staged.ok()) std::ranges::copy(staged.value(), std::back_inserter(all));
   if (continued.ok()) std::ranges::copy(continued.value(), std::back_inserter(all));
   if (*input.is_whole &&
       (grid_of(job.value()) == nullptr || is_one_task(*input.tasks) || *input.is_by_task)) {

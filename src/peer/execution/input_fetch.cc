@@ -104,7 +104,11 @@ void InputFetch::list_next() {
   const InputLayer& layer = unlisted_.front();
   const JobRecord* producer = deps_.replicated.known_job(layer.job);
   if (producer == nullptr) return listed(Error{Code::busy, "the write-ahead log is not open"});
+  wire::AskResults request{layer.job, std::nullopt};
   if (layer.is_source) {
+    request.source = true;
+    request.below = layer.path;
+    request.tasks = layer.tasks;
     const auto found = [this](Result<wire::Results> source) {
       // The next search must not destroy this one within its callback.
       deps_.local.loop.post(ticket_.guard([this, source = std::move(source)] {
@@ -116,13 +120,13 @@ void InputFetch::list_next() {
                      source.error().message});
       }));
     };
-    source_search_.emplace(deps_.search, *deps_.replicated.known_state(), *producer, true,
-                           layer.path, found);
+    source_search_.emplace(deps_.search, *deps_.replicated.known_state(), *producer, true, request,
+                           found);
     return;
   }
   if (const auto known = listings_.find(layer.job); known != listings_.end())
     return listed(known->second);
-  wire::AskResults request{layer.job, std::nullopt};
+
   request.so_far = true;
   request.only_stored = true;
   if (*input().is_by_task) request.tasks = layer.tasks;

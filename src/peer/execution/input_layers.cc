@@ -44,12 +44,14 @@ std::optional<TaskId> find_task(const ListedLayer& listed, const std::vector<Tas
   return std::nullopt;
 }
 
-bool counts_path(const ListedLayer& listed, TaskId task, const std::string& path) {
-  const TaskFate fate = fate_of(listed, task);
+bool counts_file(const ListedLayer& listed, const wire::ResultFile& file) {
+  const TaskFate fate = fate_of(listed, file.task);
+  if (listed.layer.is_source)
+    return fate != TaskFate::left_out || !*file.stored || !(*file.stored)->is_declared;
   // The job that resumed has all that remains of the checkpoint.
   const auto& checkpoint = listed.job.description->checkpoint;
   return fate == TaskFate::counts ||
-         (fate == TaskFate::resumed && !(checkpoint && artifact::covers(*checkpoint, path)));
+         (fate == TaskFate::resumed && !(checkpoint && artifact::covers(*checkpoint, file.path)));
 }
 
 std::string content_of(const artifact::TreeEntry& entry) {
@@ -73,10 +75,12 @@ class LayerStack {
     if (!selected.ok()) return selected.error();
     for (const artifact::TreeEntry& entry : selected.value().entries) {
       place_entry(entries_, entry);
-      if (!listed.reruns.empty()) of_earlier_tasks_.emplace_back(listed.layer.redone_by, entry);
+      if (!listed.reruns.empty() && !layer.is_source)
+        of_earlier_tasks_.emplace_back(listed.layer.redone_by, entry);
     }
     result_.parts.push_back({layer.job, layer.is_source, std::move(selected.value().files)});
-    if (const auto task = find_task(listed, listed.failed, TaskFate::unrepaired))
+    if (const auto task = find_task(listed, listed.failed, TaskFate::unrepaired);
+        task && !layer.is_source)
       result_.warnings.push_back(in_quotes(relative_path(layer.name)) +
                                  " lacks the files of task " + format_task_id(*task) + " of " +
                                  name_of_job(layer.job) +
@@ -112,7 +116,7 @@ class LayerStack {
     const wire::Results& all = listed.listing->results;
     wire::Results some;
     for (const wire::ResultFile& file : all.files)
-      if (counts_path(listed, file.task, file.path)) some.files.push_back(file);
+      if (counts_file(listed, file)) some.files.push_back(file);
     for (const wire::MissingFiles& missing : *all.missing) {
       if (!missing.tasks.empty() && !find_task(listed, missing.tasks, TaskFate::counts) &&
           !find_task(listed, missing.tasks, TaskFate::resumed))

@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <iterator>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -20,6 +21,7 @@
 #include "peer/results/checkpoint_listing.h"
 #include "peer/results/result_merge.h"
 #include "peer/storage/checkpoint_tree.h"
+#include "peer/storage/stored_lines.h"
 
 namespace gpl::peer {
 namespace {
@@ -104,6 +106,23 @@ void list_removals(const artifact::ChunkStore& store, const JobDescription& job,
   for (const artifact::TreeEntry& entry : input.entries)
     if (artifact::covers(*job.checkpoint, entry.path) && tree.value().find(entry.path) == nullptr)
       add(entry.path);
+}
+
+/// Marks each file of --each-file as declared and names its task. Drops those of other tasks.
+void assign_to_tasks(std::vector<wire::ResultFile>& files, std::string_view lines,
+                     const std::optional<TaskRange>& tasks) {
+  std::map<std::string, TaskId, std::less<>> owners;
+  for (TaskId task; const auto line = attempt::line_at(lines, task.value); ++task.value)
+    owners.emplace(stored_path(*line), task);
+  for (wire::ResultFile& file : files)
+    for (std::string_view path = file.path; !path.empty(); path = ancestor_of(path, 1))
+      if (const auto owner = owners.find(path); owner != owners.end()) {
+        file.task = owner->second;
+        (*file.stored)->is_declared = true;
+      }
+  std::erase_if(files, [&](const wire::ResultFile& file) {
+    return tasks && (*file.stored)->is_declared && !tasks->contains(file.task);
+  });
 }
 
 /// Where one requested chunk may be. A checkpoint is tried if the collected file fails.
@@ -290,7 +309,8 @@ void ResultReader::list(JobId id, std::optional<TaskRange> tasks, const Ticket& 
       std::move(done));
 }
 
-void ResultReader::list_source(const JobRecord& job, const std::string& below, const Ticket& guard,
+void ResultReader::list_source(const JobRecord& job, const wire::AskResults& request,
+                               const Ticket& guard,
                                std::function<void(Result<wire::Results>)> done) {
   const ContentId& id = job.description->tree;
   const ContentId of_tasks = tree_of(*job.description, DataSet::Kind::task_files);
@@ -301,8 +321,8 @@ void ResultReader::list_source(const JobRecord& job, const std::string& below, c
                             : Error{Code::busy, "the peer is still starting"};
   deps_.pool.ask(
       guard,
-      [&store = deps_.store, id, of_tasks, is_kept, absence, below,
-       self = deps_.local.identity.peer]() -> Result<wire::Results> {
+      [&store = deps_.store, id, of_tasks, is_kept, absence, below = *request.below,
+       tasks = *request.tasks, self = deps_.local.identity.peer]() -> Result<wire::Results> {
         wire::Results listing;
         if (id.empty()) return listing;
         const Result<artifact::Manifest> tree = is_kept ? load_both(store, id, of_tasks) : absence;
@@ -310,6 +330,10 @@ void ResultReader::list_source(const JobRecord& job, const std::string& below, c
         for (const artifact::TreeEntry& entry : tree.value().entries)
           if (below.empty() || is_at_or_below(entry.path, below))
             listing.files.push_back(listed_entry(entry, self));
+        if (below.empty() || of_tasks.empty()) return listing;
+        const Result<std::string> lines = read_stored_lines(store, id);
+        if (!lines.ok()) return lines.error();
+        assign_to_tasks(listing.files, lines.value(), tasks);
         return listing;
       },
       std::move(done));

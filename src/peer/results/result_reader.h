@@ -41,7 +41,7 @@ class ResultReader {
 
   /// Lists the files and directories that the job was submitted with. Code::not_found if this peer
   /// does not keep them, and Code::busy if it does not know yet. `done` is called later.
-  void list_source(const JobRecord& job, const std::string& below, const Ticket& guard,
+  void list_source(const JobRecord& job, const wire::AskResults& request, const Ticket& guard,
                    std::function<void(Result<wire::Results>)> done);
 
   /// Answers a request that has `results`. A file that turns out to be missing or damaged is marked

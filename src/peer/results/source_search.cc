@@ -11,8 +11,8 @@ namespace gpl::peer {
 
 SourceSearch::SourceSearch(const ResultSearch::Dependencies& dependencies,
                            const ClusterState& state, const JobRecord& job, bool queries_others,
-                           std::string below, Done done)
-    : deps_(dependencies), job_(job.id), below_(std::move(below)), done_(std::move(done)) {
+                           wire::AskResults query, Done done)
+    : deps_(dependencies), query_(std::move(query)), done_(std::move(done)) {
   for (const PeerId peer : state.peers()) {
     // A machine with the role worker could forge the files.
     if (!queries_others || peer == deps_.local.identity.peer || state.roster().is_worker(peer))
@@ -26,7 +26,7 @@ SourceSearch::SourceSearch(const ResultSearch::Dependencies& dependencies,
     else
       peer == job.submitter.peer ? candidates_.push_front(peer) : candidates_.push_back(peer);
   }
-  deps_.reader.list_source(job, below_, ticket_, [this](Result<wire::Results> here) {
+  deps_.reader.list_source(job, query_, ticket_, [this](Result<wire::Results> here) {
     if (here.ok() || here.error().code != Code::not_found) return done_(std::move(here));
     query_next();
   });
@@ -37,10 +37,7 @@ void SourceSearch::query_next() {
   const PeerId peer = candidates_.front();
   candidates_.pop_front();
   files_.clear();
-  wire::AskResults request{job_, std::nullopt};
-  request.source = true;
-  request.below = below_;
-  request_ = deps_.far.ask(peer, request, [this, peer](Result<wire::Answer> response) {
+  request_ = deps_.far.ask(peer, query_, [this, peer](Result<wire::Answer> response) {
     take(peer, std::move(response));
   });
 }
@@ -59,7 +56,7 @@ void SourceSearch::take(PeerId peer, Result<wire::Answer> response) {
 }
 
 Error SourceSearch::absence() const {
-  const std::string source = "the source of " + name_of_job(job_);
+  const std::string source = "the source of " + name_of_job(query_.job);
   if (!unavailable_.empty())
     return {Code::not_found, source + " is on no reachable peer. It has expired, unless it is on " +
                                  joined(unavailable_, " or ") + ". See 'gpl peers'"};

@@ -18,7 +18,7 @@ class SourceSearch {
 
   /// Starts at once. `done` is called once, later.
   SourceSearch(const ResultSearch::Dependencies& dependencies, const ClusterState& state,
-               const JobRecord& job, bool queries_others, std::string below, Done done);
+               const JobRecord& job, bool queries_others, wire::AskResults query, Done done);
   ~SourceSearch() { deps_.far.forget(request_); }
   SourceSearch(const SourceSearch&) = delete;
   SourceSearch& operator=(const SourceSearch&) = delete;
@@ -32,8 +32,7 @@ class SourceSearch {
   Error absence() const;
 
   ResultSearch::Dependencies deps_;
-  JobId job_;
-  std::string below_;  ///< see AskResults
+  wire::AskResults query_;
   Done done_;
   std::deque<PeerId> candidates_;
   std::vector<std::string> unavailable_;  ///< names of the peers that could not be queried

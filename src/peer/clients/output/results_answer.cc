@@ -140,7 +140,7 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
     if (job == nullptr) return;
     source_search_.emplace(
         context().search, *context().replicated.known_state(), *job, !session().caller().is_peer,
-        *request_.below, [this](Result<wire::Results> listing) {
+        request_, [this](Result<wire::Results> listing) {
           if (!listing.ok() && listing.error().code == Code::busy)
             return answer(wire::Again{listing.error().message});
           listing.ok() ? send(std::move(listing).value()) : refuse(listing.error());
