@@ -209,7 +209,7 @@ warning. A default of the project does not.
 	*each*, for arrays: each task starts as soon as the task of _JOB_ with the same number
 	has succeeded, and fails to start if that task fails. A task without such a counterpart
 	is treated as with *ok*. With *--data* _JOB_:_PATH_, each task gets only the files of
-	its counterpart.
+	its counterpart. _JOB_+:_PATH_ adds the files that belong to no task, such as skipped outputs.
 
 *--allow-pending*
 	Queue the job even if no current machine can run it, so that it starts when a suitable
@@ -611,7 +611,7 @@ The directory before the first placeholder of *--out* exists in each task. Two f
 
 *--skip-existing* skips a task if each *--out* with a placeholder has a file here. Times are not
 compared. A file does not count if it was downloaded on this machine from a task that had not
-succeeded. No task gets these files, but *--data* _JOB_+:_PATH_ includes them, except for a grid.
+succeeded, or if it matches the *--out* of several tasks. No task gets these files, but *--data* _JOB_+:_PATH_ includes them, except for a grid.
 The remaining tasks keep their numbers, unless that needs
 more than 1,000 gaps. If none remains, *gpl* submits no job and exits with 0.
 

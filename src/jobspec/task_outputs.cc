@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <map>
+#include <set>
 
 #include "gpl/artifact/path_patterns.h"
 #include "gpl/attempt/task_lines.h"
@@ -52,6 +53,13 @@ class ExistingOutputs {
  public:
   explicit ExistingOutputs(JobRequest& request) : request_(request) {}
 
+  /// Must be called for all tasks before `has_all`. A file that matches several counts for none.
+  void claim(TaskId task, const std::vector<TaskOutput>& outputs) {
+    for (const auto& [pattern, is_glob] : outputs)
+      for (const std::string& path : is_glob ? matches_of(pattern) : std::vector<std::string>())
+        if (claims_.try_emplace(path, task).first->second != task) ambiguous_.insert(path);
+  }
+
   /// A task that runs again starts without the files that it left.
   bool has_all(const std::vector<TaskOutput>& outputs) {
     bool is_complete = true;
@@ -60,15 +68,28 @@ class ExistingOutputs {
       files_ = 0;
       for (const std::string& path : is_glob ? matches_of(pattern) : std::vector{pattern}) {
         const std::uint64_t before = files_;
-        is_complete = is_finished(path) && is_complete;
-        if (files_ > before) found.push_back(path);
+        const bool is_ambiguous = ambiguous_.contains(path);
+        if (!is_ambiguous) is_complete = is_finished(path) && is_complete;
+        if (is_ambiguous || files_ > before) found.push_back(path);
       }
       is_complete = is_complete && files_ > 0;
     }
-    for (const std::string& path : found)
-      is_complete ? request_.skipped_outputs.push_back(path)
-                  : request_.unstaged.push_back(stored_path(path));
+    for (const std::string& path : found) {
+      request_.unstaged.push_back(stored_path(path));
+      if (is_complete) request_.skipped_outputs.push_back(path);
+    }
     return is_complete;
+  }
+
+  void explain() {
+    if (!ambiguous_.empty())
+      request_.warnings.push_back(
+          "--skip-existing ignores files that match the --out of several tasks, such as " +
+          in_quotes(*ambiguous_.begin()) + ". Give each task a directory");
+    if (!unfinished_.empty())
+      request_.warnings.push_back(
+          "--skip-existing repeats the tasks that have a file from a failed run, such as " +
+          in_quotes(unfinished_));
   }
 
  private:
@@ -93,7 +114,9 @@ class ExistingOutputs {
     if (::lstat(path.c_str(), &status) != 0) return false;
     if (!S_ISDIR(status.st_mode)) {
       ++files_;
-      return !delivered_.is_unfinished(artifact::entry_of(path, status));
+      if (!delivered_.is_unfinished(artifact::entry_of(path, status))) return true;
+      unfinished_ = path;
+      return false;
     }
     std::error_code error;
     for (std::filesystem::directory_iterator at(path, error), end; at != end; at.increment(error))
@@ -103,6 +126,9 @@ class ExistingOutputs {
 
   JobRequest& request_;
   std::map<std::string, std::vector<std::string>> listings_;
+  std::map<std::string, TaskId> claims_;
+  std::set<std::string> ambiguous_;
+  std::string unfinished_;
   client::DeliveredFiles delivered_;
   std::uint64_t files_ = 0;
 };
@@ -195,6 +221,8 @@ Status settle_task_outputs(JobRequest& request, std::vector<std::string>& lines,
                           : success();
   std::map<std::string, TaskId> writers;
   ExistingOutputs existing(request);
+  for (TaskId task; skips_existing && task.value < lines.size(); ++task.value)
+    existing.claim(task, outputs_of_task(job, task, lines));
   std::vector<TaskRange> kept;
   for (const TaskRange& range : tasks_among(job.shape, tasks_of(job.shape)))
     for (TaskId task = range.first; task <= range.last; ++task.value) {
@@ -214,6 +242,7 @@ Status settle_task_outputs(JobRequest& request, std::vector<std::string>& lines,
       else
         kept.push_back({task, task});
     }
+  existing.explain();
   request.skips_all_tasks = kept.empty();
   if (lines.empty() && request.skipped_tasks > 0 && !kept.empty())
     request.warnings.emplace_back("--data JOB:PATH will lack the files of the skipped tasks");

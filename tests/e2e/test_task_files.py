@@ -52,7 +52,8 @@ def test_skip_existing_repeats_a_task_that_failed_after_writing_half(node):
 
 def test_skip_existing_extends_a_grid(node):
     for values, runs in (("1", ["ran1"]), ("1,2", ["ran2"])):
-        said = ok(node, "run", "--grid", f"n={values}", "--out", "x", "--skip-existing", *shell("echo ran{n} | tee x"))
+        said = ok(node, "run", "--grid", f"n={values}", "--out", "x", "--skip-existing",
+                  *shell("grep -rh ran; echo ran{n} | tee x"))
         assert [word for word in said.split() if word.startswith("ran")] == runs
 
 
@@ -119,3 +120,23 @@ def test_the_whole_directory_of_a_repair_has_the_files_of_the_other_tasks(node):
     assert ok(node, "run", *reader) == "a/in a/out b/in b/out"
     assert sorted(ok(node, "run", "--array", "0-1", "--after", f"{job}:each", *reader).splitlines()) == [
         "[0] a/in a/out", "[1] b/in b/out"]
+
+
+def test_skip_existing_does_not_take_the_output_of_another_task(node):
+    write(node, {"in/a": "", "in/a_b": "", "out/a_b_1": ""})
+    done = node("run", "--each-file", "in/*", "--out", "out/{name}_*", "--skip-existing", "--", "touch", "out/{name}_1")
+    assert sorted(contents(node, "out")) == ["a_1", "a_b_1"] and b"several tasks" in done.stderr
+
+
+def test_skip_existing_keeps_the_directories_of_the_outputs(node):
+    write(node, {"in/a": "", "in/b": "", "out/in/a": ""})
+    ok(node, "run", "--each-file", "in/*", "--out", "out/{}", "--skip-existing", "--", "touch", "out/{}")
+    assert sorted(contents(node, "out")) == ["in/a", "in/b"]
+
+
+def test_a_follower_with_another_list_of_files_is_warned(node):
+    write(node, {"in/a": "", "in/b": ""})
+    job = node.submit("--each-file", "in/*", "--", "true")
+    for pattern, differs in (("in/*", False), ("in/b*", True)):
+        done = node("run", "--each-file", pattern, "--after", f"{job}:each", "--", "true", check=True)
+        assert (b"paired by number" in done.stderr) == differs

@@ -67,6 +67,8 @@ void announce_left_out(const SubmissionRequest& request, const artifact::Selecti
   std::set<std::string> packages;
   for (const DataWish& wish : request.data)
     if (wish.job.empty()) data.insert(staged_path_of(request.source, wish.path));
+  if (*job.line_use == LineUse::file)
+    for (const std::string& path : job.spec.stage) data.emplace(ancestor_of(stored_path(path), 1));
   if (request.python)
     for (const std::string& path : request.python->sources)
       packages.insert(stored_path_at(request.source, path));

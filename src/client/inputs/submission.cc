@@ -170,6 +170,7 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
       std::ranges::count(request.data, ContainerImage::staged_path, &DataWish::name) > 0)
     detect_platform(request);
   warn_of_placement(session, request.job, voice);
+  warn_of_unequal_lists(session, request, voice);
   Submission submission(std::move(request));
   Result<RequestId> id = draw_request_id();
   if (!id.ok()) return std::move(id).error();
@@ -278,13 +279,16 @@ Status Submission::add_input(Session& session, const ChosenJob& chosen, const Da
   input.is_by_task =
       !*input.tasks &&
       (wish.is_by_task || std::ranges::count(job.after, Dependency{producer.id, After::each}) > 0);
-  if (*input.is_by_task && !is_whole && !wish.has_earlier_tasks &&
-      producer.tasks < count_tasks(job.shape))
-    voice.complain("warning: " + name_of_job(producer.id) +
-                   " has fewer tasks. A task without a counterpart gets the files of all of them");
   if (Status found = find_layers(session, input, wish.has_earlier_tasks); !found.ok())
     return Error{found.error().code,
                  "--data: " + name_of_job(producer.id) + ": " + found.error().message};
+  if (*input.is_by_task && producer.tasks < count_tasks(job.shape) &&
+      std::ranges::all_of(*input.layers,
+                          [](const InputLayer& layer) { return layer.redone_by.empty(); }))
+    voice.complain(
+        "warning: " + name_of_job(producer.id) +
+        " has fewer tasks. A task without a counterpart gets the files of all of them" +
+        (is_whole ? ", and every task gets the outputs that --skip-existing found" : ""));
   if (std::ranges::find(job.after, producer.id, &Dependency::job) == job.after.end()) {
     // This is how a job resumes from the checkpoint of a failed one.
     const bool is_failed = producer.outcome && *producer.outcome != Outcome{Exited{0}};
@@ -441,8 +445,7 @@ Status Submission::take_directory(Session* session, std::vector<artifact::Note>&
   std::vector<artifact::Entry> shared;
   if (!task_paths_.empty()) {
     shared = selection_.entries;
-    const std::vector<artifact::Entry> own =
-        extract_task_files(shared, task_paths_, request_.source);
+    const std::vector<artifact::Entry> own = extract_task_files(shared, task_paths_, request_);
     add_shared_output_directories(shared, request_.job.spec);
     const Result<Tree> tree = take_tree(session, request_.source, own, notes, voice, "/tasks/");
     if (!tree.ok()) return tree.error();

@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <map>
 #include <set>
 
 #include "gpl/artifact/path_patterns.h"
 #include "gpl/artifact/placed_entries.h"
 #include "gpl/attempt/task_lines.h"
+#include "gpl/client/fetch_attachment.h"
 #include "gpl/core/job_paths.h"
 
 namespace gpl::client {
@@ -84,7 +86,7 @@ void add_shared_output_directories(std::vector<artifact::Entry>& entries, const 
 
 std::vector<artifact::Entry> extract_task_files(std::vector<artifact::Entry>& entries,
                                                 const std::vector<std::string>& paths,
-                                                const std::string& source) {
+                                                const SubmissionRequest& request) {
   std::set<std::string_view> parents;
   for (const std::string& path : paths)
     for (std::string_view above = ancestor_of(path, 1);
@@ -100,7 +102,7 @@ std::vector<artifact::Entry> extract_task_files(std::vector<artifact::Entry>& en
   for (const artifact::Entry& entry : entries) {
     if (!is_of_task(entry) && !parents.contains(entry.path)) continue;
     if (files.emplace_back(entry).type == artifact::EntryType::symlink)
-      replace_link_by_target(files.back(), entries, source);
+      replace_link_by_target(files.back(), entries, request.source);
   }
   std::erase_if(entries, is_of_task);
   const std::set<std::string_view> all_parents = parents;
@@ -109,9 +111,37 @@ std::vector<artifact::Entry> extract_task_files(std::vector<artifact::Entry>& en
     if (entry.type != artifact::EntryType::directory || !all_parents.contains(entry.path))
       for (std::string_view path = entry.path; !path.empty(); path = ancestor_of(path, 1))
         parents.erase(path);
+  for (const std::string& output : request.skipped_outputs)
+    for (std::string path = stored_path(output); !path.empty();
+         path.resize(ancestor_of(path, 1).size()))
+      parents.erase(path);
   std::erase_if(entries,
                 [&](const artifact::Entry& entry) { return parents.contains(entry.path); });
   return files;
+}
+
+void warn_of_unequal_lists(Session& session, const SubmissionRequest& request, const Voice& voice) {
+  const auto own = request.attachments.find(attempt::lines_path);
+  if (*request.job.line_use != LineUse::file || own == request.attachments.end()) return;
+  const auto numbers_in = [](std::string_view lines) {
+    std::map<std::string_view, std::uint64_t> numbers;
+    for (std::uint64_t at = 0; const auto line = attempt::line_at(lines, at); ++at)
+      numbers.emplace(*line, at);
+    return numbers;
+  };
+  for (const Dependency& earlier : request.job.after) {
+    if (earlier.after != After::each) continue;
+    const Result<std::string> lines = fetch_attachment(session, earlier.job, attempt::lines_path);
+    if (!lines.ok()) continue;
+    const auto ours = numbers_in(own->second);
+    const auto theirs = numbers_in(lines.value());
+    if (ours.size() != theirs.size() || std::ranges::any_of(ours, [&](const auto& file) {
+          return theirs.contains(file.first) && theirs.at(file.first) != file.second;
+        }))
+      voice.complain(
+          "warning: " + name_of_job(earlier.job) +
+          " has a different list of files, and tasks are paired by number. See --dry-run");
+  }
 }
 
 }  // namespace gpl::client

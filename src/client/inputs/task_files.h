@@ -18,9 +18,12 @@ std::vector<std::string> stage_task_files(SubmissionRequest& request);
 void add_shared_output_directories(std::vector<artifact::Entry>& entries, const JobSpec& spec);
 
 /// Moves the entries at and below `paths` out of `entries`. Parents stay only if they have other
-/// entries.
+/// entries, or a skipped output.
 std::vector<artifact::Entry> extract_task_files(std::vector<artifact::Entry>& entries,
                                                 const std::vector<std::string>& paths,
-                                                const std::string& source);
+                                                const SubmissionRequest& request);
+
+/// --after JOB:each pairs tasks by number, which the user of --each-file has not chosen.
+void warn_of_unequal_lists(Session& session, const SubmissionRequest& request, const Voice& voice);
 
 }  // namespace gpl::client
