@@ -200,9 +200,10 @@ int run_in_cluster(const Command& command, Call& call) {
     if (!words.empty() && words.front() == "--") words.erase(words.begin());
     if (const auto dashes = std::ranges::find(words, "--"); dashes != words.end()) {
       // So does one before job numbers, as in `gpl rerun 11 -- 12`.
-      const bool are_jobs = std::all_of(dashes + 1, words.end(), [](const std::string& word) {
-        return word.find_first_not_of("0123456789.,-") == std::string::npos;
-      });
+      const bool are_jobs = !call.options.has("append") &&
+                            std::all_of(dashes + 1, words.end(), [](const std::string& word) {
+                              return word.find_first_not_of("0123456789.,-") == std::string::npos;
+                            });
       if (!are_jobs) call.command.assign(dashes + 1, words.end());
       words.erase(dashes, are_jobs ? dashes + 1 : words.end());
     }
@@ -222,7 +223,8 @@ int run_in_cluster(const Command& command, Call& call) {
   if (scope.active && std::ranges::count(words, "all") > 0)
     if (const int code = confirm_queue(command, call); code != 0) return code;
   // Names after `--` are jobs too, as in `gpl rerun 11 -- train`.
-  if (!call.command.empty() && client::choose_jobs(*call.session, call.command, scope).ok())
+  if (!call.command.empty() && !call.options.has("append") &&
+      client::choose_jobs(*call.session, call.command, scope).ok())
     for (std::string& word : std::exchange(call.command, {})) words.push_back(std::move(word));
   std::vector<Error> missing;
   if (command.tries_each_job) scope.missing = &missing;

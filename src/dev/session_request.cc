@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "gpl/attempt/task_lines.h"
+#include "gpl/client/fetch_attachment.h"
 #include "gpl/core/grid.h"
 #include "gpl/core/job_fields.h"
 #include "gpl/jobspec/ignored_options.h"
@@ -161,8 +163,14 @@ Result<JobId> submit_session_from(client::Session& peer, const client::ChosenJob
   std::vector<std::string> command = old.spec.command;
   if (const auto grid = client::find_grid(peer, origin.job.id); grid && origin.tasks)
     command = task_command(command, task_values(*grid, origin.tasks->first)).value_or(command);
+  if (*old.line_use != LineUse::argument && origin.tasks) {
+    const std::string lines =
+        client::fetch_attachment(peer, origin.job.id, attempt::lines_path).value_or("");
+    if (const auto line = attempt::line_at(lines, origin.tasks->first.value))
+      command = attempt::line_command(command, *old.line_use, *line).value_or(command);
+  }
   voice.say("job " + given.rest.back() + " ran: " + shell_words(shortened(command)) +
-            (job.has_lines ? " \"$GPL_TASK_LINE\"" : ""));
+            (job.has_lines && *old.line_use == LineUse::argument ? " \"$GPL_TASK_LINE\"" : ""));
   if (job.checkpoint && !*job.checkpoint->resumes)
     voice.complain("warning: " + name_of_job(origin.job.id) + " has no saved checkpoint");
   for (const std::string& secret : old.spec.secrets)

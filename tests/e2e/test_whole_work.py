@@ -96,3 +96,15 @@ def test_the_layers_of_a_queued_job_survive_forget_and_prune(node):
     for command in (("forget", first), ("data", "prune"), ("cancel", gate)):
         ok(node, *command)
     assert ok(node, "attach", third) == "a:1 b:2 kept:unique"
+
+
+def test_a_producer_resumes_together_with_its_consumer(node):
+    gate = blocker(node)
+    first = node.submit("--after", f"{gate}:any", "--checkpoint", "set",
+                        *shell("mkdir -p set; echo $0 >> set/a; [ $0 = 5 ]"))
+    second = node.submit("--data", f"{first}:set", *SHOW)
+    ok(node, "cancel", gate)
+    node("wait", second)
+    assert ok(node, "attach", ok(node, "rerun", "--resume", "--append", first, second, "--", "5").split()[1]) == \
+        "a:5 a:sh"
+    assert b"not a path inside" in node("run", "--data", f"{first}+:.=x", "--", "true").stderr

@@ -59,8 +59,17 @@ void say_which_files(const Call& call, const std::vector<client::ChosenJob>& as_
   }
 }
 
+/// A later stage without a checkpoint starts over when the jobs before it resume.
+bool should_resume(const Call& call, const wire::JobSummary& job) {
+  if (!call.options.has("resume")) return false;
+  return !job.description || job.description->checkpoint ||
+         std::ranges::none_of(call.jobs, [&](const client::ChosenJob& other) {
+           return std::ranges::count(job.description->after, other.job.id, &Dependency::job) > 0;
+         });
+}
+
 void report_checkpoint(Call& call, const wire::JobSummary& old, JobId rerun) {
-  if (call.options.has("resume")) {
+  if (should_resume(call, old)) {
     const auto job =
         client::choose_job(*call.session, std::to_string(rerun.value), {.details = true});
     if (!job.ok()) return;
@@ -190,7 +199,7 @@ int rerun(Call& call) {
   if (!around.ok()) return complain_of(around.error(), exit_failed);
   const RerunChanges changes{jobspec::job_changes(call.options, call.command), around.value()};
   for (const auto& [job, tasks] : call.jobs)
-    if (call.options.has("resume") && job.description && !job.description->checkpoint &&
+    if (should_resume(call, job) && job.description && !job.description->checkpoint &&
         (!call.options.has("checkpoint") || generation.value() == Generation::previous))
       return usage_error("rerun", name_of_job(job.id) +
                                       " has no --checkpoint. Omit --resume, or name the files to "
@@ -210,7 +219,7 @@ int rerun(Call& call) {
     jobspec::Rerun again{old.job,
                          {},
                          after.ok() ? after.value() : std::vector<Dependency>(),
-                         call.options.has("resume"),
+                         should_resume(call, old.job),
                          is_anew,
                          generation.value()};
     for (; next != call.jobs.end() && next->job.id == old.job.id &&

@@ -74,13 +74,6 @@ Status validate_inputs(const JobSpec& spec) {
              (!layer.tasks ||
               (layer.tasks->first <= layer.tasks->last && layer.tasks->last.value <= last_task));
     };
-    for (const std::vector<InputLayer>* layers : {&*input.layers, &*input.omitted_layers}) {
-      if (layers->size() > InputLayer::max_count)
-        return invalid_job("data: a directory combines more than " +
-                           counted(InputLayer::max_count, "set") +
-                           " of files. Let one job copy it, and name that job");
-      if (!std::ranges::all_of(*layers, is_valid)) return invalid_job("data: invalid layer");
-    }
     for (const std::string* path : {&input.path, &input.name}) {
       if (path->size() > JobInput::max_path_bytes)
         return invalid_job("data: a path is longer than " +
@@ -88,6 +81,13 @@ Status validate_inputs(const JobSpec& spec) {
       if (!lies_in_a_folder(*path))
         return invalid_job("data: " + before_nul(*path) +
                            " is not a path inside a job's directory");
+    }
+    for (const std::vector<InputLayer>* layers : {&*input.layers, &*input.omitted_layers}) {
+      if (layers->size() > InputLayer::max_count)
+        return invalid_job("data: a directory combines more than " +
+                           counted(InputLayer::max_count, "set") +
+                           " of files. Let one job copy it, and name that job");
+      if (!std::ranges::all_of(*layers, is_valid)) return invalid_job("data: invalid layer");
     }
   }
   return success();
