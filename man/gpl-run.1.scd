@@ -1139,7 +1139,7 @@ save, does not displace it. It gets no new copy if a machine is lost. See *--gen
 The next attempt (*--retries*, *--on-loss*) finds the checkpoint in _DIR_ on any
 machine, and so does *gpl rerun --resume*. *gpl get* downloads it. *gpl status* _JOB_ shows
 when and where it was saved, or why saving failed. A failed periodic save also causes a warning in
-the job's output.
+the job's output. *gpl run*, *gpl attach* and *gpl rerun --resume* warn of a failed last one.
 
 A resumed job has the same absolute path as before on the same machine. On another one, it
 has that path if the worker can mount the copy; see ABSOLUTE PATHS. Otherwise *gpl* warns if

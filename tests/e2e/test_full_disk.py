@@ -105,3 +105,9 @@ def test_a_failed_save_appears_in_the_output_of_the_job(start):
     job = node.submit("--checkpoint", "ck", "--checkpoint-every", "1s", "--", "sh", "-c",
                       "mkdir ck; head -c 55M /dev/urandom > ck/model; sleep 600")
     eventually(lambda: b"warning: cannot save the checkpoint" in node("logs", str(job)).stderr, 60)
+
+
+def test_a_failed_last_save_is_reported(start):
+    [node] = start(1)
+    done = node("run", "--checkpoint", "ck", "--", "sh", "-c", "mkdir ck; head -c 55M /dev/urandom > ck/model; exit 1")
+    assert b"warning: the checkpoint of job 1 was not saved; " in done.stderr

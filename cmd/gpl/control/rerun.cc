@@ -1,4 +1,5 @@
 #include "commands.h"
+#include "gpl/client/failed_save.h"
 #include "gpl/client/text_table.h"
 #include "gpl/core/packed_environment.h"
 #include "gpl/jobspec/rerun_filter.h"
@@ -70,6 +71,7 @@ bool should_resume(const Call& call, const wire::JobSummary& job) {
 
 void report_checkpoint(Call& call, const wire::JobSummary& old, JobId rerun) {
   if (should_resume(call, old)) {
+    client::warn_of_failed_save(old, call.voice);
     const auto job =
         client::choose_job(*call.session, std::to_string(rerun.value), {.details = true});
     if (!job.ok()) return;

@@ -13,6 +13,7 @@
 #include "client/run/input_feed.h"
 #include "gpl/client/build_watch.h"
 #include "gpl/client/call_output.h"
+#include "gpl/client/failed_save.h"
 #include "gpl/client/fetch.h"
 #include "gpl/client/grid_status.h"
 #include "gpl/client/job_choice.h"
@@ -92,6 +93,14 @@ void say_failed_tasks(Session& session, const RunReport& report, bool has_retrie
             rest + " (" + tasks + (are_more ? ", ..." : "") + "). See 'gpl logs " + number +
             std::to_string(report.failed_task.value_or(job.failed_tasks.front().first).value) +
             "'. To retry them: gpl rerun" + again);
+}
+
+void check_last_save(Session& session, const RunReport& report, const Voice& voice) {
+  if (!report.outcome) return;
+  const auto list =
+      session.ask_for<wire::JobList>(wire::ListJobs{ask_about(report.job).queries, true});
+  if (list.ok() && !list.value().jobs.empty())
+    warn_of_failed_save(list.value().jobs.front(), voice);
 }
 
 RunReport settle(Session& session, RunReport report, const Attachment& attachment,
@@ -556,6 +565,7 @@ Result<RunReport> run_on_peer(Session& session, Submission& submission,
     Status stayed = attendance.stay(submission.question(attachment.takes_output()), std::nullopt);
     if (stayed.ok()) {
       attendance.add_empty_files();
+      if (submission.job().checkpoint) check_last_save(session, attendance.report(), voice);
       return settle(session, attendance.report(), attachment, &submission.staged(), voice);
     }
     // The tree was safe on that connection alone, and another one has refused the job.
@@ -573,6 +583,7 @@ Result<RunReport> attach_to(Session& session, JobId job, const Attachment& attac
   Status stayed = attendance.stay(follow, job);
   if (!stayed.ok()) return std::move(stayed).error();
   attendance.add_empty_files();
+  check_last_save(session, attendance.report(), voice);
   return settle(session, attendance.report(), attachment, nullptr, voice);
 }
 

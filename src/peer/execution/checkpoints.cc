@@ -63,6 +63,12 @@ void Checkpoints::look() {
     const bool is_urgent = wish && *wish->is_given && job.checkpoint_of(attempt.task) == nullptr;
     const auto [saving, is_new] = saving_.try_emplace(attempt, Saving{placed.job, {}});
     if (!is_new) continue;
+    // The previous attempt's output had ended when its last save failed.
+    if (wish && troubles_.contains(job.id) && !is_spread(*job.description) &&
+        deps_.keeper.level() >= wire::to_keeper::Warn::added_in)
+      deps_.keeper.send(wire::to_keeper::Warn{
+          attempt,
+          "the last checkpoint of an earlier attempt was not saved: " + troubles_.at(job.id)});
     if (wish && !is_urgent) saving->second.directory_due = deps_.local.loop.now() + wish->every;
     save_after(attempt, is_urgent ? Duration{} : pause_between_saves(job, {}));
   }
