@@ -138,7 +138,9 @@ def test_workers_run_every_kind_of_job_but_neither_vote_nor_control_the_cluster(
         laptop.env["TOKEN"] = "secret"
         made = ok(laptop, "submit", "--on", "w1", "--secret", "TOKEN", "--out", "made", "--checkpoint", "state", "--",
                   "sh", "-c", 'mkdir -p state; echo 1 > state/step; echo "$(cat input)$TOKEN" | tee made')
+        (laptop.work / "input").write_text("edited")
         assert ok(laptop, "run", "--on", "w2", "--data", f"{made}:made", "--", "cat", "made") == "staged secret"
+        assert ok(laptop, "run", "--on", "w2", "--data", f"{made}+:input", "--", "cat", "input") == "staged"
         eventually(lambda: services.status(laptop, made)["file_copies"] == 2, what="a copy on lab1")
         ranks = ok(laptop, "run", "--nodes", "3", "--", "hostname")
         assert sorted(line.split()[-1] for line in ranks.splitlines()) == ["lab1", "w1", "w2"]

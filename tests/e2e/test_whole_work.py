@@ -3,6 +3,7 @@ import os
 
 import pytest
 from capabilities import needs
+from cluster import Cluster
 from continuity import blocker, contents, one_worker, shell, write
 from members import ok
 
@@ -108,3 +109,23 @@ def test_a_producer_resumes_together_with_its_consumer(node):
     assert ok(node, "attach", ok(node, "rerun", "--resume", "--append", first, second, "--", "5").split()[1]) == \
         "a:5 a:sh"
     assert b"not a path inside" in node("run", "--data", f"{first}+:.=x", "--", "true").stderr
+
+
+def test_a_leaving_peer_hands_over_what_queued_jobs_continue(gpl, run):
+    with Cluster(gpl, run.base, 1) as cluster:
+        [lab1] = cluster.nodes
+        write(lab1, {"set/kept": "0"})
+        jobs = [lab1.submit(*shell(f"echo {n} > set/a")) for n in "12"]
+        ok(lab1, "wait", *jobs)
+        os.remove(lab1.place.work / "set/kept")
+        later = ("--allow-pending", "--on", "lab3")
+        consumer = lab1.submit(*later, "--data", f"{jobs[0]}+:set", *SHOW)
+        resumed = ok(lab1, "rerun", *later, "--resume", "--checkpoint", "set", jobs[1], *SHOW)
+        ok(lab1, "forget", jobs[1])
+        lab2 = cluster.add()
+        cluster.settle()
+        ok(lab1, "leave")
+        lab1.process.wait(30)
+        cluster.nodes.reverse()  # a new node joins the first one
+        cluster.add()
+        assert [ok(lab2, "attach", job) for job in (consumer, resumed)] == ["a:1 kept:0", "a:2"]
