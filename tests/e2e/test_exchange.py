@@ -129,14 +129,16 @@ def test_a_result_comes_whole_though_either_peer_is_started_again_meanwhile(gpl)
         assert out == home.bash("md5sum < made").stdout, err
 
 
-def test_a_peer_whose_disk_an_upload_fills_refuses_it_and_has_room_again(gpl):
+# Only a large upload is announced.
+@pytest.mark.parametrize("size, message", [(100, b"not have enough space"), (30, b"is full|No space")])
+def test_a_peer_whose_disk_an_upload_fills_refuses_it_and_has_room_again(gpl, size, message):
     with machines(gpl, 1) as (home,):
-        small_disk(home, "80m")
+        small_disk(home, f"{size * 4 // 5}m")
         home.work_on()
-        write_noise(home.work / "big", 100)
+        write_noise(home.work / "big", size)
         done = home("run", "--", "true")
-        assert done.returncode == 125 and re.search(b"is full|No space", done.stderr)
-        digest = write_noise(home.work / "big", 20)
+        assert done.returncode == 125 and re.search(message, done.stderr)
+        digest = write_noise(home.work / "big", size // 10)
         eventually(lambda: home("run", "--", "md5sum", "big").stdout.startswith(digest), 30)
 
 
