@@ -148,7 +148,7 @@ def test_a_torn_file_of_a_pattern_is_not_the_result(node):
 
 def test_one_large_change_does_not_freeze_the_previous_generation(node):
     job = node.submit("--checkpoint", ".", "--checkpoint-every", "1s", *shell(
-        f"for n in 1 2 3; do echo $n > new; truncate -s 2M new; [ $n != 2 ] || truncate -s 30M cache; mv new state; "
+        "for n in 1 2 3; do echo $n > new; truncate -s 2M new; [ $n != 2 ] || truncate -s 30M cache; mv new state; "
         f"until [ -e {node.place.work}/go$n ]; do sleep 0.1; done; done; echo torn > state; exit 1"))
 
     def resumed(*options):
@@ -180,17 +180,15 @@ def test_a_job_that_is_resumed_from_its_files_keeps_its_deletions(node):
 
 
 @needs("mount_namespace")
-def test_the_whole_directory_lacks_what_a_lost_attempt_has_deleted(gpl, run):
-    with Cluster(gpl, run.base, 1, ["cpus = 4"]) as cluster:
+@pytest.mark.parametrize("checkpoint", [".", "set"])
+def test_the_whole_directory_lacks_what_a_lost_attempt_has_deleted(gpl, run, checkpoint):
+    with Cluster(gpl, run.base, 1) as cluster:
         node = cluster.nodes[0]
         write(node, {"set/a": "1", "set/b": "2"})
-        jobs = [node.submit("--checkpoint", path, "--checkpoint-every", "1s", *shell("mv set/a set/c; sleep 600"))
-                for path in (".", "set")]
-        for job in jobs:
-            eventually(lambda: node("attach", ok(node, "rerun", "--resume", job, "--", "cat", "set/c")).stdout, 60)
+        job = node.submit("--checkpoint", checkpoint, "--checkpoint-every", "1s", *shell("mv set/a set/c; sleep 600"))
+        eventually(lambda: node("attach", ok(node, "rerun", "--resume", job, "--", "cat", "set/c")).stdout, 60)
         node.lose()
         node.boot()
-        for job in jobs:
-            node("wait", job)
-            resumed = ok(node, "rerun", "--resume", job, "--", "true")
-            assert ok(node, "run", "--data", f"{resumed}+:set", "--", "ls", "set").split() == ["b", "c"]
+        node("wait", job)
+        resumed = ok(node, "rerun", "--resume", job, "--", "true")
+        assert ok(node, "run", "--data", f"{resumed}+:set", "--", "ls", "set").split() == ["b", "c"]
