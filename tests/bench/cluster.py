@@ -76,6 +76,8 @@ UseDNS no
 StrictModes no
 PermitRootLogin prohibit-password
 PasswordAuthentication no
+# The start-up files of the user's shell must not count against ssh.
+SetEnv HOME={base}
 """
 
 

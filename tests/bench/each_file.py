@@ -41,10 +41,11 @@ def seconds(action, *words, **options):
 
 def compare(node, base, options):
     work = node.place.work
+    # The clean-up of one task must not remove the directory that the others use.
+    (base / "remote/in/keep").mkdir(parents=True)
     with sshd(base / "ssh") as ssh:
         parallel = ["parallel", "--ssh", shlex.join(ssh[:-1]), "-S", f"4/{ssh[-1]}", "--wd", base / "remote", "--trc",
-                    "{}.sum",
-                    "cksum {} > {}.sum", ":::", *(f"in/{number}" for number in range(options.files))]
+                    "{}.sum", "cksum {} > {}.sum", ":::", *(f"in/{number}" for number in range(options.files))]
         tools = {"gpl": (lambda: seconds(node, "run", *JOB), "out/*"),
                  "parallel": (lambda: seconds(subprocess.run, parallel, cwd=work), "in/*.sum"),
                  "parallel -M": (lambda: seconds(subprocess.run, ["parallel", "-M", *parallel[1:]], cwd=work),
