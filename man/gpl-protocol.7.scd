@@ -518,7 +518,8 @@ below@5, with earlier@5)
 	With _source_, the response lists the job's submitted tree instead, including its
 	directories. A machine with the role worker may request only the layers of its jobs.
 	_Below_ limits a source to one path. A file of *--each-file* is then marked as declared,
-	and names its task. _With earlier_ adds the versions that a resumed
+	and names its task, or the highest possible one for a skipped output.
+	_With earlier_ adds the versions that a resumed
 	attempt has replaced, below gpl-earlier.
 
 *21 fetch file* (job, task, path, offset, size bytes, only digest@4)

@@ -100,7 +100,7 @@ Change the options that only services have with *gpl-serve*(1).
 	reran, and so on. The *--out* files that it holds become results of the new job too.
 	Without any checkpoint, the job starts as _JOB_ did. The rerun is rejected if the
 	checkpoint was lost. If _JOB_ had no *--checkpoint*, pass one: the new job starts with
-	the matching output files. A job without one that depends on another _JOB_ starts over.
+	the matching output files. Otherwise, such a job that depends on another _JOB_ starts over.
 
 *--generation* _WHICH_
 	With *--resume*, *previous* takes the checkpoint before the *latest* one, for example

@@ -140,3 +140,13 @@ def test_a_follower_with_another_list_of_files_is_warned(node):
     for pattern, differs in (("in/*", False), ("in/b*", True)):
         done = node("run", "--each-file", pattern, "--after", f"{job}:each", "--", "true", check=True)
         assert (b"paired by number" in done.stderr) == differs
+
+
+def test_a_repair_keeps_skipped_outputs_but_not_files_that_the_user_deleted(node):
+    write(node, {"in/a.txt": "", "in/b.txt": "", "in/c.txt": "c", "out/a.up": "", "out/old": "", ".gitignore": "*.up"})
+    job = node.submit(*EACH, "--skip-existing", *shell("grep . {} > out/{stem}.up"))
+    node("wait", job)
+    os.rename(node.place.work / "out/old", node.place.work / "out/new")
+    write(node, {"in/b.txt": "b"})
+    job = ok(node, "rerun", "--failed", job)
+    assert ok(node, "run", "--data", f"{job}+:out", "--", "ls", "out").split() == ["a.up", "b.up", "c.up", "new"]

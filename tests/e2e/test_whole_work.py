@@ -129,3 +129,10 @@ def test_a_leaving_peer_hands_over_what_queued_jobs_continue(gpl, run):
         cluster.nodes.reverse()  # a new node joins the first one
         cluster.add()
         assert [ok(lab2, "attach", job) for job in (consumer, resumed)] == ["a:1 kept:0", "a:2"]
+
+
+def test_a_resumed_array_keeps_the_checkpoints_that_were_downloaded(node):
+    node("run", "--array", "0-1", "--checkpoint", "set", "--out", "set",
+         *shell("mkdir -p set; echo x > set/$0$GPL_TASK_ID; [ $0 = ok ]"))
+    job = ok(node, "rerun", "--resume", "--append", "last", "--", "ok")
+    assert ok(node, "run", "--data", f"{job}+:set", *SHOW) == "ok0:x ok1:x sh0:x sh1:x"

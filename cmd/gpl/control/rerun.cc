@@ -63,7 +63,7 @@ void say_which_files(const Call& call, const std::vector<client::ChosenJob>& as_
 /// A later stage without a checkpoint starts over when the jobs before it resume.
 bool should_resume(const Call& call, const wire::JobSummary& job) {
   if (!call.options.has("resume")) return false;
-  return !job.description || job.description->checkpoint ||
+  return !job.description || job.description->checkpoint || call.options.has("checkpoint") ||
          std::ranges::none_of(call.jobs, [&](const client::ChosenJob& other) {
            return std::ranges::count(job.description->after, other.job.id, &Dependency::job) > 0;
          });

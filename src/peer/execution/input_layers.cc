@@ -46,8 +46,11 @@ std::optional<TaskId> find_task(const ListedLayer& listed, const std::vector<Tas
 
 bool counts_file(const ListedLayer& listed, const wire::ResultFile& file) {
   const TaskFate fate = fate_of(listed, file.task);
+  // A rerun has its own version of the files that all tasks share.
   if (listed.layer.is_source)
-    return fate != TaskFate::left_out || !*file.stored || !(*file.stored)->is_declared;
+    return *file.stored && (*file.stored)->is_declared
+               ? fate != TaskFate::left_out || file.task == TaskId{last_task}
+               : listed.reruns.empty();
   // The job that resumed has all that remains of the checkpoint.
   const auto& checkpoint = listed.job.description->checkpoint;
   return fate == TaskFate::counts ||

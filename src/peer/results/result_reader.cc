@@ -102,26 +102,30 @@ void list_removals(const artifact::ChunkStore& store, const JobDescription& job,
   };
   for (const artifact::TreeEntry& entry : tree.value().entries)
     if (is_removal(entry) && lies_in_a_folder(entry.link_target)) add(entry.link_target);
-  if (*job.checkpoint->is_pattern) return;
+  // A resumed task never had the staged copies of the other tasks' checkpoints.
+  if (*job.checkpoint->is_pattern || (*job.checkpoint->resumes && is_spread(job))) return;
   for (const artifact::TreeEntry& entry : input.entries)
     if (artifact::covers(*job.checkpoint, entry.path) && tree.value().find(entry.path) == nullptr)
       add(entry.path);
 }
 
-/// Marks each file of --each-file as declared and names its task. Drops those of other tasks.
-void assign_to_tasks(std::vector<wire::ResultFile>& files, std::string_view lines,
-                     const std::optional<TaskRange>& tasks) {
+/// Marks each file of --each-file as declared and names its task. A skipped output gets
+/// `last_task`. Drops the files of other tasks.
+void assign_to_tasks(std::vector<wire::ResultFile>& files, const artifact::Manifest& shared,
+                     std::string_view lines, const std::optional<TaskRange>& tasks) {
   std::map<std::string, TaskId, std::less<>> owners;
   for (TaskId task; const auto line = attempt::line_at(lines, task.value); ++task.value)
     owners.emplace(stored_path(*line), task);
-  for (wire::ResultFile& file : files)
+  for (wire::ResultFile& file : files) {
+    if (shared.find(file.path) != nullptr) continue;
+    (*file.stored)->is_declared = true;
+    file.task = TaskId{last_task};
     for (std::string_view path = file.path; !path.empty(); path = ancestor_of(path, 1))
-      if (const auto owner = owners.find(path); owner != owners.end()) {
-        file.task = owner->second;
-        (*file.stored)->is_declared = true;
-      }
+      if (const auto owner = owners.find(path); owner != owners.end()) file.task = owner->second;
+  }
   std::erase_if(files, [&](const wire::ResultFile& file) {
-    return tasks && (*file.stored)->is_declared && !tasks->contains(file.task);
+    return tasks && (*file.stored)->is_declared &&
+           (file.task == TaskId{last_task} ? file.is_folder : !tasks->contains(file.task));
   });
 }
 
@@ -332,8 +336,9 @@ void ResultReader::list_source(const JobRecord& job, const wire::AskResults& req
             listing.files.push_back(listed_entry(entry, self));
         if (below.empty() || of_tasks.empty()) return listing;
         const Result<std::string> lines = read_stored_lines(store, id);
-        if (!lines.ok()) return lines.error();
-        assign_to_tasks(listing.files, lines.value(), tasks);
+        const Result<artifact::Manifest> shared = lines.ok() ? load_tree(store, id) : lines.error();
+        if (!shared.ok()) return shared.error();
+        assign_to_tasks(listing.files, shared.value(), lines.value(), tasks);
         return listing;
       },
       std::move(done));
