@@ -35,8 +35,8 @@ Result<wire::ClusterStatus> settled_cluster(Session& session);
 Status upload_with_retries(Session& session, const std::function<Status()>& upload);
 
 /// A job that is to be submitted to a peer.
-struct SubmissionRequest {
-  JobDescription job;                 ///< but its tree; see `after_names`
+struct SubmissionRequest {  // NOLINT(clang-analyzer-optin.performance.Padding): only one exists
+  JobDescription job;       ///< but its tree; see `after_names`
   std::vector<wire::Secret> secrets;  ///< of job.spec.secrets
   std::vector<DataWish> data;
   attempt::Attachments attachments;

@@ -106,7 +106,7 @@ struct JobChange {
 };
 
 /// A job as the cluster knows it, from its submit on. Only a JobChange makes another of it.
-struct JobDescription {
+struct JobDescription {  // NOLINT(clang-analyzer-optin.performance.Padding): in encoding order
   static constexpr std::size_t max_submitted_by_bytes = 128;
   static constexpr std::size_t max_notify_bytes = 4096;
   JobSpec spec;

@@ -498,8 +498,9 @@ void Session::change_peer(const wire::Answer& cluster) {
   const auto* status = std::get_if<wire::ClusterStatus>(&cluster);
   std::vector<wire::PeerSummary> peers;
   if (status != nullptr && !held_refusals_.empty()) peers = status->peers;
-  std::ranges::stable_partition(
-      peers, [this](const wire::PeerSummary& peer) { return peer.view.name == preferred_peer_; });
+  std::stable_partition(peers.begin(), peers.end(), [this](const wire::PeerSummary& peer) {
+    return peer.view.name == preferred_peer_;
+  });
   for (const wire::PeerSummary& peer : peers) {
     Result<net::PeerAddress> address = net::parse_peer_address(peer.address);
     if (!address.ok() || peer.view.unreachable_since || *peer.is_ephemeral || peer.part.empty() ||

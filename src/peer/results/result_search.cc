@@ -24,7 +24,7 @@ std::optional<TaskRange> requested_tasks(const wire::AskResults& request) {
 ResultSearch::ResultSearch(const Dependencies& dependencies, wire::AskResults request,
                            Duration timeout, std::vector<wire::ResultFile> running, Done done)
     : deps_(dependencies),
-      request_(request),
+      request_(std::move(request)),
       deadline_(deps_.local.loop.now() + timeout),
       done_(std::move(done)) {
   const ClusterState* state = deps_.replicated.state();

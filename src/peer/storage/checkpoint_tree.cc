@@ -113,7 +113,8 @@ EntriesByPath entries_by_path(const artifact::Manifest& tree) {
 artifact::Manifest manifest_of(EntriesByPath entries) {
   artifact::Manifest tree;
   tree.entries.reserve(entries.size());
-  for (auto& [path, entry] : entries) tree.entries.push_back(std::move(entry));
+  while (!entries.empty())
+    tree.entries.push_back(std::move(entries.extract(entries.begin()).mapped()));
   return tree;
 }
 

@@ -49,7 +49,7 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
   ResultsAnswer(ClientSession& session, OpenQuestion question, const ResultsContext& context,
                 wire::AskResults request)
       : AnsweringWith(session, std::move(question), context),
-        request_(request),
+        request_(std::move(request)),
         news_(context.news.subscribe(request_.job, [this] { check(); })) {}
 
   void begin() override {
@@ -167,8 +167,8 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
                            std::holds_alternative<Array>(job->description->shape) &&
                            !has_succeeded(*job, file);
       // A download starts with the first holder, and this peer need not relay what it has.
-      if (*file.stored)
-        std::ranges::stable_partition((*file.stored)->holders, [this](PeerId peer) {
+      if (std::optional<wire::StoredFile>& stored = *file.stored)
+        std::stable_partition(stored->holders.begin(), stored->holders.end(), [this](PeerId peer) {
           return peer == context().local.identity.peer;
         });
       // A client that has followed a running file also reads its end in pieces.
