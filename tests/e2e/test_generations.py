@@ -192,3 +192,9 @@ def test_the_whole_directory_lacks_what_a_lost_attempt_has_deleted(gpl, run, che
         node("wait", job)
         resumed = ok(node, "rerun", "--resume", job, "--", "true")
         assert ok(node, "run", "--data", f"{resumed}+:set", "--", "ls", "set").split() == ["b", "c"]
+
+
+def test_a_failed_last_save_is_reported_by_run_attach_and_rerun(node):
+    ran = node("run", "--checkpoint", "ck", *shell("mkfifo ck"))
+    for done in (ran, node("attach", "last"), node("rerun", "--resume", "last", "--", "true")):
+        assert b"was not saved: " in done.stderr

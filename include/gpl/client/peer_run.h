@@ -30,6 +30,7 @@ struct Attachment {
   Instant taken_at;                         ///< its files, from `target_folder`
   std::function<void(JobId)> on_submitted;  ///< may be empty
   bool follows_links = false;
+  bool has_checkpoint = false;
   bool cancels_on_interrupt = false;       ///< instead of passing SIGINT and SIGTERM to the job
   bool is_own = true;                      ///< this user chose its --out patterns
   std::vector<std::string> typed_outputs;  ///< see SubmissionRequest

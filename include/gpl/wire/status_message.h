@@ -103,7 +103,8 @@ struct JobSummary {
   Hint<4, JobId> build = {};         ///< the latest job that builds or built its locked environment
   Hint<4, std::string> folder = {};  ///< JobSpec::folder, in a JobList, if the client may read it
   Hint<4, bool> is_call = {};        ///< of a Python function; in a JobList
-  Hint<4, Boxed<RunRecord>> record = {};  ///< only together with `description`
+  Hint<4, Boxed<RunRecord>> record = {};   ///< only together with `description`
+  Hint<5, std::string> save_failure = {};  ///< why the last checkpoint was not saved
 };
 struct JobList {
   std::vector<JobSummary> jobs;

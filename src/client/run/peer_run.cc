@@ -96,16 +96,19 @@ void say_failed_tasks(Session& session, const RunReport& report, bool has_retrie
 }
 
 void check_last_save(Session& session, const RunReport& report, const Voice& voice) {
-  if (!report.outcome) return;
   const auto list =
       session.ask_for<wire::JobList>(wire::ListJobs{ask_about(report.job).queries, true});
-  if (list.ok() && !list.value().jobs.empty())
+  if (!list.ok())
+    voice.complain("warning: cannot check whether the last checkpoint was saved: " +
+                   list.error().message);
+  else if (!list.value().jobs.empty())
     warn_of_failed_save(list.value().jobs.front(), voice);
 }
 
 RunReport settle(Session& session, RunReport report, const Attachment& attachment,
                  const std::vector<std::string>* staged, const Voice& voice) {
   if (!report.outcome) return report;
+  if (attachment.has_checkpoint) check_last_save(session, report, voice);
   if (attachment.targets.grid && report.exit_status != 0 && !report.interrupted)
     report_failed_values(session, report.job, voice);
   if (attachment.array && attachment.array->tasks.count() > 1)
@@ -565,7 +568,6 @@ Result<RunReport> run_on_peer(Session& session, Submission& submission,
     Status stayed = attendance.stay(submission.question(attachment.takes_output()), std::nullopt);
     if (stayed.ok()) {
       attendance.add_empty_files();
-      if (submission.job().checkpoint) check_last_save(session, attendance.report(), voice);
       return settle(session, attendance.report(), attachment, &submission.staged(), voice);
     }
     // The tree was safe on that connection alone, and another one has refused the job.
@@ -583,7 +585,6 @@ Result<RunReport> attach_to(Session& session, JobId job, const Attachment& attac
   Status stayed = attendance.stay(follow, job);
   if (!stayed.ok()) return std::move(stayed).error();
   attendance.add_empty_files();
-  check_last_save(session, attendance.report(), voice);
   return settle(session, attendance.report(), attachment, nullptr, voice);
 }
 

@@ -428,8 +428,10 @@ wire::JobSummary summarise(const ClusterState& state, JobId id, const ListingCon
                                         checkpoint_words(state, job->checkpoints.back(), now)
                                   : "not saved";
   }
-  if (job->description->checkpoint && !notes.unsaved.empty())
+  if (job->description->checkpoint && !notes.unsaved.empty()) {
     summary.checkpoint += "; the last attempt to save it failed: " + notes.unsaved;
+    summary.save_failure = notes.unsaved;
+  }
   if (job->has_ended())
     tell_end(state, *job, notes, summary);
   else if (job->under_way_count > 0)
