@@ -517,8 +517,8 @@ below@5, with earlier@5)
 	range. With _only stored_, a peer lists at once what it has collected.
 	With _source_, the response lists the job's submitted tree instead, including its
 	directories. A machine with the role worker may request only the layers of its jobs.
-	_Below_ limits a source to one path. A file of *--each-file* is then marked as declared,
-	and names its task, or the highest possible one for a skipped output.
+	_Below_ limits a source to one path. Each file then has a _role_: 0 if all tasks share it,
+	1 for the input of one task of *--each-file*, and 2 for a skipped output.
 	_With earlier_ adds the versions that a resumed
 	attempt has replaced, below gpl-earlier.
 

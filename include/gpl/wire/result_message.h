@@ -101,6 +101,13 @@ struct MissingFiles {
   friend bool operator==(const MissingFiles&, const MissingFiles&) = default;
 };
 
+/// What a submitted file is to the tasks of --each-file.
+enum class SourceRole : std::uint8_t {
+  shared = 0,
+  task_input = 1,      ///< only ResultFile::task has it
+  skipped_output = 2,  ///< it made --skip-existing skip a task
+};
+
 struct ResultFile {
   static constexpr std::size_t may_grow_beyond = 7;
   TaskId task;
@@ -120,6 +127,7 @@ struct ResultFile {
   /// Between peers: this is no file, but a staged path that the attempt has deleted.
   Since<5, bool> is_removed = {};
   Hint<5, bool> is_unfinished = {};  ///< for clients: its array task has not succeeded
+  Hint<5, SourceRole> role = {};     ///< only with AskResults::below
 
   /// Where a download puts the file, relative to its target.
   std::string local_path() const {

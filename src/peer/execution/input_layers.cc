@@ -48,9 +48,9 @@ bool counts_file(const ListedLayer& listed, const wire::ResultFile& file) {
   const TaskFate fate = fate_of(listed, file.task);
   // A rerun has its own version of the files that all tasks share.
   if (listed.layer.is_source)
-    return *file.stored && (*file.stored)->is_declared
-               ? fate != TaskFate::left_out || file.task == TaskId{last_task}
-               : listed.reruns.empty();
+    return *file.role == wire::SourceRole::shared
+               ? listed.reruns.empty()
+               : fate != TaskFate::left_out || *file.role == wire::SourceRole::skipped_output;
   // The job that resumed has all that remains of the checkpoint.
   const auto& checkpoint = listed.job.description->checkpoint;
   return fate == TaskFate::counts ||

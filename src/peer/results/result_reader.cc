@@ -7,42 +7,21 @@
 #include <cstddef>
 #include <cstdint>
 #include <iterator>
-#include <map>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "gpl/artifact/checkpoint_paths.h"
 #include "gpl/artifact/file_hashes.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
-#include "peer/results/checkpoint_listing.h"
 #include "peer/results/result_merge.h"
+#include "peer/results/tree_files.h"
 #include "peer/storage/checkpoint_tree.h"
-#include "peer/storage/stored_lines.h"
 
 namespace gpl::peer {
 namespace {
-
-Result<artifact::Manifest> load_tree(const artifact::ChunkStore& store, const ContentId& tree) {
-  return store.tree(artifact::Digest::from_bytes(tree).value_or(artifact::Digest()));
-}
-
-/// `of_tasks` has the files of --each-file, or is "".
-Result<artifact::Manifest> load_both(const artifact::ChunkStore& store, const ContentId& tree,
-                                     const ContentId& of_tasks) {
-  Result<artifact::Manifest> own = load_tree(store, tree);
-  if (!own.ok() || of_tasks.empty()) return own;
-  const Result<artifact::Manifest> more = load_tree(store, of_tasks);
-  if (!more.ok()) return more.error();
-  artifact::Manifest both;
-  std::ranges::set_union(own.value().entries, more.value().entries,
-                         std::back_inserter(both.entries), {}, &artifact::TreeEntry::path,
-                         &artifact::TreeEntry::path);
-  return both;
-}
 
 std::string absence_reason(FilePresence presence, const std::string& peer) {
   switch (presence) {
@@ -55,78 +34,6 @@ std::string absence_reason(FilePresence presence, const std::string& peer) {
       break;
   }
   return "";
-}
-
-wire::ResultFile listed_entry(const artifact::TreeEntry& entry, PeerId holder) {
-  wire::StoredFile stored;
-  stored.content = entry.link_target;
-  for (const artifact::Digest& chunk : entry.chunks) stored.content += chunk.bytes();
-  stored.holders = {holder};
-  wire::ResultFile file{TaskId{}, entry.path, entry.size_bytes, entry.mode, entry.mtime_ns};
-  file.is_link = entry.type == artifact::EntryType::symlink;
-  file.is_folder = entry.type == artifact::EntryType::directory;
-  file.stored = std::optional(std::move(stored));
-  return file;
-}
-
-wire::ResultFile omitted_file(const artifact::TreeEntry& link, const Fence& attempt) {
-  wire::StoredFile stored;
-  stored.is_from_checkpoint = true;
-  stored.unavailable =
-      "exceeded the size limit for a second copy, so only the session's machine had it";
-  wire::ResultFile file{attempt.task, link.path.substr(omitted_files_prefix.size()),
-                        number_in<std::uint64_t>(link.link_target).value_or(0), 0644, 0};
-  file.attempt = attempt;
-  file.stored = std::optional(std::move(stored));
-  return file;
-}
-
-bool is_in_checkpoint_directory(const JobDescription& job, const std::string& path) {
-  return job.checkpoint && artifact::covers(*job.checkpoint, path);
-}
-
-/// The staged paths that were deleted before the checkpoint. Their attempt may have been lost.
-void list_removals(const artifact::ChunkStore& store, const JobDescription& job,
-                   const command::Checkpoint& checkpoint, const artifact::Manifest& input,
-                   std::vector<wire::ResultFile>& files) {
-  // Only a cluster that gives jobs a layout can list removals.
-  if (!job.checkpoint || *checkpoint.has_only_outputs || layout_of(job.spec).directory.empty())
-    return;
-  const Result<artifact::Manifest> tree = load_tree(store, checkpoint.tree);
-  if (!tree.ok()) return;
-  const auto add = [&](const std::string& path) {
-    wire::ResultFile& file = files.emplace_back(wire::ResultFile{checkpoint.attempt.task, path});
-    file.attempt = checkpoint.attempt;
-    file.stored->emplace().is_from_checkpoint = true;
-    file.is_removed = true;
-  };
-  for (const artifact::TreeEntry& entry : tree.value().entries)
-    if (is_removal(entry) && lies_in_a_folder(entry.link_target)) add(entry.link_target);
-  // A resumed task never had the staged copies of the other tasks' checkpoints.
-  if (*job.checkpoint->is_pattern || (*job.checkpoint->resumes && is_spread(job))) return;
-  for (const artifact::TreeEntry& entry : input.entries)
-    if (artifact::covers(*job.checkpoint, entry.path) && tree.value().find(entry.path) == nullptr)
-      add(entry.path);
-}
-
-/// Marks each file of --each-file as declared and names its task. A skipped output gets
-/// `last_task`. Drops the files of other tasks.
-void assign_to_tasks(std::vector<wire::ResultFile>& files, const artifact::Manifest& shared,
-                     std::string_view lines, const std::optional<TaskRange>& tasks) {
-  std::map<std::string, TaskId, std::less<>> owners;
-  for (TaskId task; const auto line = attempt::line_at(lines, task.value); ++task.value)
-    owners.emplace(stored_path(*line), task);
-  for (wire::ResultFile& file : files) {
-    if (shared.find(file.path) != nullptr) continue;
-    (*file.stored)->is_declared = true;
-    file.task = TaskId{last_task};
-    for (std::string_view path = file.path; !path.empty(); path = ancestor_of(path, 1))
-      if (const auto owner = owners.find(path); owner != owners.end()) file.task = owner->second;
-  }
-  std::erase_if(files, [&](const wire::ResultFile& file) {
-    return tasks && (*file.stored)->is_declared &&
-           (file.task == TaskId{last_task} ? file.is_folder : !tasks->contains(file.task));
-  });
 }
 
 /// Where one requested chunk may be. A checkpoint is tried if the collected file fails.
@@ -200,7 +107,7 @@ class BundleReading {
   std::optional<artifact::Chunk> read_from_tree(const ChunkSource& source,
                                                 const wire::ChunkLocation& location) {
     if (last_tree != source.tree + source.of_tasks) {
-      Result<artifact::Manifest> tree = load_both(*store_, source.tree, source.of_tasks);
+      Result<artifact::Manifest> tree = load_source(*store_, source.tree, source.of_tasks);
       if (!tree.ok()) return std::nullopt;
       last_tree = source.tree + source.of_tasks;
       last_manifest = std::make_shared<const artifact::Manifest>(std::move(tree).value());
@@ -223,35 +130,6 @@ class BundleReading {
 };
 
 }  // namespace
-
-std::vector<wire::ResultFile> list_checkpoint(const artifact::ChunkStore& store,
-                                              const JobDescription& job,
-                                              const command::Checkpoint& checkpoint,
-                                              const artifact::Manifest& input, PeerId self) {
-  std::vector<wire::ResultFile> files;
-  const Result<artifact::Manifest> tree = load_tree(store, checkpoint.tree);
-  if (!tree.ok()) return files;  // a newer one has just replaced it
-  for (const artifact::TreeEntry& entry : tree.value().entries) {
-    if (entry.type == artifact::EntryType::symlink &&
-        entry.path.starts_with(omitted_files_prefix) && !*checkpoint.is_inherited)
-      files.push_back(omitted_file(entry, checkpoint.attempt));
-    const std::optional<SavedOutput> output = saved_output_at(entry.path);
-    if (entry.type == artifact::EntryType::directory ||
-        (output ? output->attempt.task != checkpoint.attempt.task
-                : !is_in_checkpoint_directory(job, entry.path)))
-      continue;
-    if (const artifact::TreeEntry* given = input.find(entry.path);
-        given != nullptr && *given == entry)
-      continue;
-    wire::ResultFile& file = files.emplace_back(listed_entry(entry, self));
-    file.task = checkpoint.attempt.task;
-    file.attempt = output ? output->attempt : checkpoint.attempt;
-    if (output) file.path = output->path;
-    file.stored->value().is_from_checkpoint = true;
-    file.stored->value().is_declared = output.has_value();
-  }
-  return files;
-}
 
 void ResultReader::list(JobId id, std::optional<TaskRange> tasks, const Ticket& guard,
                         std::function<void(wire::Results)> done) {
@@ -300,7 +178,7 @@ void ResultReader::list(JobId id, std::optional<TaskRange> tasks, const Ticket& 
       guard,
       [&store = deps_.store, description = job->description, checkpoints = std::move(checkpoints),
        listing = std::move(listing), self]() mutable {
-        Result<artifact::Manifest> input = load_tree(store, description->tree);
+        Result<artifact::Manifest> input = load_or_empty(store, description->tree);
         if (!input.ok()) input = artifact::Manifest();
         for (const command::Checkpoint& checkpoint : checkpoints) {
           for (wire::ResultFile& file :
@@ -325,21 +203,10 @@ void ResultReader::list_source(const JobRecord& job, const wire::AskResults& req
                             : Error{Code::busy, "the peer is still starting"};
   deps_.pool.ask(
       guard,
-      [&store = deps_.store, id, of_tasks, is_kept, absence, below = *request.below,
-       tasks = *request.tasks, self = deps_.local.identity.peer]() -> Result<wire::Results> {
-        wire::Results listing;
-        if (id.empty()) return listing;
-        const Result<artifact::Manifest> tree = is_kept ? load_both(store, id, of_tasks) : absence;
-        if (!tree.ok()) return tree.error();
-        for (const artifact::TreeEntry& entry : tree.value().entries)
-          if (below.empty() || is_at_or_below(entry.path, below))
-            listing.files.push_back(listed_entry(entry, self));
-        if (below.empty() || of_tasks.empty()) return listing;
-        const Result<std::string> lines = read_stored_lines(store, id);
-        const Result<artifact::Manifest> shared = lines.ok() ? load_tree(store, id) : lines.error();
-        if (!shared.ok()) return shared.error();
-        assign_to_tasks(listing.files, shared.value(), lines.value(), tasks);
-        return listing;
+      [&store = deps_.store, id, description = job.description, is_kept, absence, request,
+       self = deps_.local.identity.peer]() -> Result<wire::Results> {
+        if (!is_kept && !id.empty()) return absence;
+        return list_source_files(store, *description, request, self);
       },
       std::move(done));
 }

@@ -17,7 +17,7 @@
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "peer/base/task_ranges.h"
-#include "peer/results/checkpoint_listing.h"
+#include "peer/results/tree_files.h"
 #include "peer/storage/checkpoint_tree.h"
 
 namespace gpl::peer {
