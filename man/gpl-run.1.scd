@@ -1153,7 +1153,7 @@ A checkpoint also has the files that *--out* names, as far as they are written. 
 therefore remain results if the attempt is lost. The next attempt has them only below
 _.gpl/outputs_, and a file that it writes replaces the earlier one of that name. Keep a file to
 which the job appends in _DIR_; *gpl* warns if an attempt replaces an earlier attempt's file with
-other contents, except for model, image and similar files that are always written whole.
+other contents.
 The earlier versions stay available with *gpl get* _JOB_ *gpl-earlier*.
 
 Each copy represents one point in time. *gpl* waits for files that are open for writing,

@@ -198,3 +198,10 @@ def test_a_failed_last_save_is_reported_by_run_attach_and_rerun(node):
     ran = node("run", "--checkpoint", "ck", *shell("mkfifo ck"))
     for done in (ran, node("attach", "last"), node("rerun", "--resume", "last", "--", "true")):
         assert b"was not saved: " in done.stderr
+
+
+def test_a_restarted_output_of_any_name_warns_its_download_and_its_consumer(node):
+    ran = node("run", "--checkpoint", "ck", "--out", "film.mp4",
+               *attempts("mkdir ck; echo 1 | tee ck/at > film.mp4", "echo 2 > film.mp4"), check=True)
+    for done in (ran, node("run", "--data", "last:film.mp4=input", "--", "true", check=True)):
+        assert b"last attempt wrote" in done.stderr

@@ -13,7 +13,4 @@ inline constexpr Duration max_pause_in_save = seconds(5);
 /// A checkpoint has the declared output files below this, in a directory for each attempt.
 inline constexpr std::string_view saved_outputs_prefix = ".gpl/outputs/";
 
-/// False for the formats that are always written as a whole. It only selects warnings.
-bool may_be_appended_to(const std::string& path);
-
 }  // namespace gpl::attempt

@@ -30,6 +30,14 @@ std::optional<std::string> read_log_start(int work, const std::string& path) {
   return start;
 }
 
+/// False for the formats that are always written as a whole.
+bool may_be_appended_to(const std::string& path) {
+  return std::ranges::none_of(
+      std::array{".pt", ".pth", ".ckpt", ".safetensors", ".onnx", ".gguf", ".keras", ".npz",
+                 ".parquet", ".png", ".jpg", ".jpeg", ".gif", ".svg", ".pdf", ".mp4"},
+      [&](const char* suffix) { return path.ends_with(suffix); });
+}
+
 }  // namespace
 
 std::string restarted_logs_warning(const std::string& work, const JobDescription& job) {
@@ -64,13 +72,6 @@ std::string restarted_logs_warning(const std::string& work, const JobDescription
     }
   }
   return "";
-}
-
-bool may_be_appended_to(const std::string& path) {
-  return std::ranges::none_of(
-      std::array{".pt", ".pth", ".ckpt", ".safetensors", ".onnx", ".gguf", ".keras", ".npz",
-                 ".parquet", ".png", ".jpg", ".jpeg", ".gif", ".svg", ".pdf", ".mp4"},
-      [&](const char* suffix) { return path.ends_with(suffix); });
 }
 
 }  // namespace gpl::attempt

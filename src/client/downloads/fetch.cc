@@ -22,7 +22,6 @@
 #include "gpl/artifact/path_patterns.h"
 #include "gpl/artifact/unnamed_environments.h"
 #include "gpl/artifact/write_gate.h"
-#include "gpl/attempt/saves.h"
 #include "gpl/client/delivered_files.h"
 #include "gpl/client/download_paths.h"
 #include "gpl/client/progress_line.h"
@@ -456,8 +455,7 @@ void JobFiles::warn_of_restarted_logs(const Selection& selection) {
   for (const WantedFile& file : selection.files)
     if (*file.listed->was_restarted &&
         (is_named_like_a_log(file.path) ||
-         (*file.listed->stored && (*file.listed->stored)->is_declared &&
-          attempt::may_be_appended_to(file.path))))
+         (*file.listed->stored && (*file.listed->stored)->is_declared)))
       logs.insert(relative_path(file.listed->path));
   if (logs.empty()) return;
   notices_[restart_cause] =

@@ -4,7 +4,6 @@
 #include <set>
 
 #include "gpl/artifact/checkpoint_paths.h"
-#include "gpl/attempt/saves.h"
 #include "gpl/core/command_line.h"
 #include "gpl/core/grid.h"
 #include "gpl/core/job_paths.h"
@@ -102,9 +101,8 @@ class LayerStack {
       std::erase_if(part.files, [&](const wire::ResultFile& file) {
         return !contents.contains((*file.stored)->content);
       });
-      const auto restarted = std::ranges::find_if(part.files, [](const wire::ResultFile& file) {
-        return *file.was_restarted && attempt::may_be_appended_to(file.path);
-      });
+      const auto restarted = std::ranges::find_if(
+          part.files, [](const wire::ResultFile& file) { return *file.was_restarted; });
       if (restarted != part.files.end())
         result_.warnings.push_back(
             in_quotes(relative_path(restarted->path)) + " of " + name_of_job(part.job) +
