@@ -675,7 +675,7 @@ Absolute paths
 Checkpoints
 	gpl recognizes an interrupted save only by file times, and only after SIGKILL. Part of
 	such a save can become the latest checkpoint, and a recent complete save can be left out.
-	*gpl rerun --resume --generation previous* takes the one before.
+	The job gets a warning, and *gpl rerun --resume --generation previous* takes the one before.
 	Write each save outside the checkpoint directory, and rename it into place as one file.
 
 Python calls

@@ -205,3 +205,9 @@ def test_a_restarted_output_of_any_name_warns_its_download_and_its_consumer(node
                *attempts("mkdir ck; echo 1 | tee ck/at > film.mp4", "echo 2 > film.mp4"), check=True)
     for done in (ran, node("run", "--data", "last:film.mp4=input", "--", "true", check=True)):
         assert b"last attempt wrote" in done.stderr
+
+
+def test_a_save_that_cannot_be_watched_gets_a_warning(node):
+    write(node, {f"ck/{number}/x": "" for number in range(1030)} | {"ck/state": "whole"})
+    done = node("run", "--checkpoint", "ck", *shell("sleep 0.1; echo torn > ck/state; exit 1"))
+    assert b"ck/state was written shortly before" in done.stderr

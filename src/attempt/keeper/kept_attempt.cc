@@ -355,9 +355,14 @@ void KeptAttempt::record_unfinished_save() {
              killed_at.value_or(site().loop.now()),
              {},
              cause ? cause->requeued_at : std::nullopt};
-  if (!cause || (std::holds_alternative<Lost>(outcome()) && !is_given_up_)) return;
-  const InterruptedSave save = watch->unfinished_files(*cause);
+  if ((!cause && !has_failed) || (std::holds_alternative<Lost>(outcome()) && !is_given_up_)) return;
+  const InterruptedSave save = cause ? watch->unfinished_files(*cause) : InterruptedSave();
   const std::vector<std::string>& paths = save.paths;
+  if (const std::string file = watch->unverified_file(cause, paths); !file.empty())
+    tell_user(
+        "warning: " + printable(relative_path(file)) +
+        " was written shortly before the job ended, and gpl cannot tell here whether that save is "
+        "whole. To resume from the one before, use 'gpl rerun --resume --generation previous'");
   if (paths.empty() && save.logs.empty()) return;
   Status recorded = folder().write_interrupted(save);
   if (!recorded.ok() && site().wants_last_room) {

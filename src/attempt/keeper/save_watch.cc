@@ -200,17 +200,29 @@ InterruptedSave SaveWatch::unfinished_files(const Interruption& interruption) {
   InterruptedSave save;
   if (is_complete_)
     save = history_.unfinished_files(interruption, is_log);
-  else
-    for (const std::string& path : unfinished_by_times(interruption))
+  else if (interruption.kind != Interruption::Kind::terminated)
+    for (const std::string& path : recent_files(interruption, true))
       (is_log(path) ? save.logs : save.paths).push_back(path);
   for (std::vector<std::string>* paths : {&save.paths, &save.logs})
     for (std::string& path : *paths) path = stored(path);
   return save;
 }
 
+std::string SaveWatch::unverified_file(const std::optional<Interruption>& interruption,
+                                       const std::vector<std::string>& known) const {
+  if (is_complete_ || (*checkpoint_.is_pattern && !known.empty())) return "";
+  const auto is_log = log_test();
+  // Once one file is torn, the files before it may be the rest of its save.
+  for (const std::string& path : recent_files(
+           interruption.value_or(Interruption{Interruption::Kind::killed, loop_.now(), {}, {}}),
+           known.empty()))
+    if (!is_log(path) && std::ranges::count(known, stored(path)) == 0) return stored(path);
+  return "";
+}
+
 /// Without events: a rename changes the directory, so a file that is newer was written in place.
-std::vector<std::string> SaveWatch::unfinished_by_times(const Interruption& interruption) const {
-  if (interruption.kind == Interruption::Kind::terminated) return {};
+std::vector<std::string> SaveWatch::recent_files(const Interruption& interruption,
+                                                 bool only_in_place) const {
   constexpr Duration save_window = seconds(30);
   const Moment now = loop_.now();
   Duration age = std::max(now + save_window - interruption.at,
@@ -236,7 +248,8 @@ std::vector<std::string> SaveWatch::unfinished_by_times(const Interruption& inte
       if (S_ISDIR(status.st_mode))
         pending.push_back(prefix + child.name + "/");
       else if (S_ISREG(status.st_mode) && written_ns / 1'000'000 >= since_ms &&
-               (written_ns > posix::ctime_ns(directory.value().status) || status.st_size == 0))
+               (!only_in_place || written_ns > posix::ctime_ns(directory.value().status) ||
+                status.st_size == 0))
         paths.push_back(prefix + child.name);
     }
   }

@@ -45,6 +45,10 @@ class SaveWatch {
 
   /// Once no process is left: the files of a save that was cut short.
   InterruptedSave unfinished_files(const Interruption& interruption);
+  /// Likewise: a file that may be torn although `known` lacks it, or "". It exists only where file
+  /// events are missing.
+  std::string unverified_file(const std::optional<Interruption>& interruption,
+                              const std::vector<std::string>& known) const;
   /// Likewise. See HiddenKills::killed_at.
   std::optional<Moment> killed_at(pid_t command, bool is_reported);
   bool has_seen_oom_kill() const { return kills_.has_seen_oom_kill(); }
@@ -61,7 +65,7 @@ class SaveWatch {
   void forget_below(const std::string& path);
   void unwatch(int watch);
   void take(const posix::FileEvent& event);
-  std::vector<std::string> unfinished_by_times(const Interruption& interruption) const;
+  std::vector<std::string> recent_files(const Interruption& interruption, bool only_in_place) const;
 
   posix::Loop& loop_;
   std::shared_ptr<SaveEvents> events_;
