@@ -243,6 +243,13 @@ Status settle_task_outputs(JobRequest& request, std::vector<std::string>& lines,
         kept.push_back({task, task});
     }
   existing.explain();
+  const auto reused = std::ranges::find_if(lines, [&](const std::string& line) {
+    return writers.contains(line) && lines[writers.at(line).value] != line;
+  });
+  if (reused != lines.end())
+    request.warnings.push_back(in_quotes(*reused) +
+                               " is both an input and the output of another task. Narrow "
+                               "--each-file, or write to another directory");
   request.skips_all_tasks = kept.empty();
   if (lines.empty() && request.skipped_tasks > 0 && !kept.empty())
     request.warnings.emplace_back("--data JOB:PATH will lack the files of the skipped tasks");

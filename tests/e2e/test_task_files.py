@@ -150,3 +150,18 @@ def test_a_repair_keeps_skipped_outputs_but_not_files_that_the_user_deleted(node
     write(node, {"in/b.txt": "b"})
     job = ok(node, "rerun", "--failed", job)
     assert ok(node, "run", "--data", f"{job}+:out", "--", "ls", "out").split() == ["a.up", "b.up", "c.up", "new"]
+
+
+def test_a_task_that_omits_its_output_is_named(node):
+    write(node, {"in/a.txt": "a", "in/b.txt": ""})
+    said = node("run", *EACH, *shell("[ ! -s {} ] || cp {} out/{stem}.up"), check=True).stderr
+    assert b"1 task succeeded, but wrote nothing" in said and b".1'" in said
+    assert b"wrote nothing" not in node("run", *EACH, *shell("cp {} out/{stem}.up"), check=True).stderr
+    os.remove(node.place.work / "in/a.txt")
+    assert b"'in/a.txt' no longer exists" in node("rerun", "last").stderr
+
+
+def test_an_earlier_output_that_matches_the_inputs_gets_a_warning(node):
+    write(node, {"a.txt": "a"})
+    command = ("run", "--each-file", "*.txt", "--out", "{stem}2.txt", "--", "cp", "{}", "{stem}2.txt")
+    assert [b"both an input and" in node(*command, check=True).stderr for _ in range(2)] == [False, True]

@@ -152,6 +152,7 @@ client::Attachment attachment_of(const JobDescription& job, std::string here, co
   attachment.targets.out_closed = !to_err && (call.closed_stdio >> STDOUT_FILENO & 1U) != 0;
   attachment.on_terminal = !options.has("quiet") && ::isatty(STDERR_FILENO) != 0;
   attachment.is_retried = job.retries > 0;
+  attachment.expects_task_outputs = *job.line_use != LineUse::argument;
   attachment.has_checkpoint = static_cast<bool>(job.checkpoint);
   attachment.follows_links = options.has("follow-links");
   attachment.on_loss = job.on_loss;

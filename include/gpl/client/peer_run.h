@@ -31,6 +31,7 @@ struct Attachment {
   std::function<void(JobId)> on_submitted;  ///< may be empty
   bool follows_links = false;
   bool has_checkpoint = false;
+  bool expects_task_outputs = false;       ///< each task is meant to write a declared file
   bool cancels_on_interrupt = false;       ///< instead of passing SIGINT and SIGTERM to the job
   bool is_own = true;                      ///< this user chose its --out patterns
   std::vector<std::string> typed_outputs;  ///< see SubmissionRequest

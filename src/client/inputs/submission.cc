@@ -157,7 +157,9 @@ Status upload_with_retries(Session& session, const std::function<Status()>& uplo
 
 Result<Submission> Submission::begin(Session& session, SubmissionRequest request,
                                      const Voice& voice) {
-  std::vector<std::string> task_paths = stage_task_files(request);
+  Result<std::vector<std::string>> of_tasks = stage_task_files(request);
+  if (!of_tasks.ok()) return of_tasks.error();
+  std::vector<std::string> task_paths = std::move(of_tasks).value();
   if (Status chosen = choose_layout(request, &session, voice); !chosen.ok()) return chosen.error();
   JobDescription checked = request.job;
   if (!request.attachments.empty())

@@ -33,12 +33,12 @@ void replace_link_by_target(artifact::Entry& link, const std::vector<artifact::E
 
 }  // namespace
 
-std::vector<std::string> stage_task_files(SubmissionRequest& request) {
+Result<std::vector<std::string>> stage_task_files(SubmissionRequest& request) {
   JobDescription& job = request.job;
   const auto lines = request.attachments.find(attempt::lines_path);
   if (*job.line_use == LineUse::argument || lines == request.attachments.end() ||
       job.spec.staging == StagingMode::none)
-    return {};
+    return std::vector<std::string>();
   const std::vector<TaskRange> tasks = tasks_among(job.shape, tasks_of(job.shape));
   std::vector<std::string> paths;
   auto range = tasks.begin();
@@ -50,6 +50,12 @@ std::vector<std::string> stage_task_files(SubmissionRequest& request) {
     else
       request.unstaged.push_back(stored_path(*line));
   }
+  for (const std::string& path : paths)
+    if (std::error_code error;
+        !request.skips_directory && !std::filesystem::exists(std::filesystem::symlink_status(
+                                        std::filesystem::path(request.source) / path, error)))
+      return Error{Code::invalid, "--each-file: " + in_quotes(path) +
+                                      " no longer exists. Restore it, or rerun with --as-it-was"};
   if (request.project_chose_task_files)
     for (const std::string& path : paths)
       request.consent.paths[std::filesystem::path(request.source) / path] =
@@ -142,6 +148,22 @@ void warn_of_unequal_lists(Session& session, const SubmissionRequest& request, c
           "warning: " + name_of_job(earlier.job) +
           " has a different list of files, and tasks are paired by number. See --dry-run");
   }
+}
+
+void warn_of_tasks_without_output(JobId job, const Array& array,
+                                  const std::vector<wire::ResultFile>& files, const Voice& voice) {
+  std::set<TaskId> writers;
+  for (const wire::ResultFile& file : files)
+    if (!file.is_folder && *file.stored && (*file.stored)->is_declared)
+      writers.insert(array_task_of(file.task));
+  std::vector<TaskId> others;
+  for (const TaskRange& range : tasks_among(array, array.tasks))
+    for (TaskId task = range.first; task <= range.last; ++task.value)
+      if (!writers.contains(task)) others.push_back(task);
+  if (writers.empty() || others.empty()) return;
+  voice.complain("warning: " + counted(others.size(), "task") +
+                 " succeeded, but wrote nothing that --out names. See 'gpl logs " +
+                 std::to_string(job.value) + "." + format_task_id(others.front()) + "'");
 }
 
 }  // namespace gpl::client

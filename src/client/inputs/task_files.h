@@ -12,7 +12,7 @@ namespace gpl::client {
 
 /// Adds the paths of the job's tasks to the front of `spec.stage`, and those of other lines to
 /// `unstaged`. Returns the former, stored and sorted.
-std::vector<std::string> stage_task_files(SubmissionRequest& request);
+Result<std::vector<std::string>> stage_task_files(SubmissionRequest& request);
 
 /// Adds the directories in which --out expects the files of all tasks.
 void add_shared_output_directories(std::vector<artifact::Entry>& entries, const JobSpec& spec);
@@ -25,5 +25,9 @@ std::vector<artifact::Entry> extract_task_files(std::vector<artifact::Entry>& en
 
 /// --after JOB:each pairs tasks by number, which the user of --each-file has not chosen.
 void warn_of_unequal_lists(Session& session, const SubmissionRequest& request, const Voice& voice);
+
+/// Requires that all tasks have succeeded. If none has a declared file, the caller says so.
+void warn_of_tasks_without_output(JobId job, const Array& array,
+                                  const std::vector<wire::ResultFile>& files, const Voice& voice);
 
 }  // namespace gpl::client

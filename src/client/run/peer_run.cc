@@ -9,6 +9,7 @@
 #include <optional>
 #include <utility>
 
+#include "client/inputs/task_files.h"
 #include "client/run/failed_prerequisites.h"
 #include "client/run/input_feed.h"
 #include "gpl/client/build_watch.h"
@@ -625,6 +626,9 @@ Results settle_files(Session& session, const RunReport& report, const Attachment
   if (spec.calls)
     std::erase_if(entries, [](const artifact::Entry& entry) { return is_value_path(entry.path); });
   results = bring_results(std::move(entries), spec, bring, voice, report.failed_to_start());
+  if (attachment.expects_task_outputs && attachment.array && report.exit_status == 0 &&
+      made.value().lacking().empty())
+    warn_of_tasks_without_output(report.job, *attachment.array, made.value().listed(), voice);
   // The outcome of a lost job already names the machine, and no files were requested.
   const auto is_interrupted = [](const wire::MissingFiles& row) {
     return row.cause == wire::MissingFiles::Cause::interrupted;
