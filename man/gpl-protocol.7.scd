@@ -2088,7 +2088,7 @@ started at?, ended at?, tasks, waiting, running, succeeded, failed, outcome?, wh
 why, position, kept files, kept bytes, kept until?, left out bytes, client gone,
 description?, failed tasks..., cancelled, checkpoint, is own, status@3, user@3, copies?@3,
 submitted at level@3, service?@3, failing places...@4,
-build@4, folder@4, is call@4, record?@4) _(+)_
+build@4, folder@4, is call@4, record?@4, save failure@5) _(+)_
 	_Folder_ is "" for a client that may not read the description.
 	_State_ is one of the strings queued, held, blocked, starting, running and ended.
 	_Position_ in the queue starts at 1. It is 0 for a job that is not queued or is
@@ -2192,7 +2192,7 @@ is deadlocked@4)
 
 *result file* (task, path, size, mode, mtime, is link, is folder, attempt, stored?@3,
 was restarted@4, directory@4,
-is removed@5, is unfinished@5) _(+)_
+is removed@5, is unfinished@5, role@5) _(+)_
 	_Mtime_ is in nanoseconds since 1970. If two files have the same path, the one
 	from the later attempt is used. _Stored_ is nil for a file without a manifest.
 	_Was restarted_ marks a path outside the job's checkpoint directory that an earlier
