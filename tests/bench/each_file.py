@@ -44,12 +44,16 @@ def compare(node, base, options):
     # The clean-up of one task must not remove the directory that the others use.
     (base / "remote/in/keep").mkdir(parents=True)
     with sshd(base / "ssh") as ssh:
-        parallel = ["parallel", "--ssh", shlex.join(ssh[:-1]), "-S", f"4/{ssh[-1]}", "--wd", base / "remote", "--trc",
-                    "{}.sum", "cksum {} > {}.sum", ":::", *(f"in/{number}" for number in range(options.files))]
+        def parallel(*ssh_options):
+            return seconds(subprocess.run, [
+                "parallel", "--ssh", shlex.join([*ssh[:-1], *ssh_options]), "-S", f"4/{ssh[-1]}", "--wd",
+                base / "remote", "--trc", "{}.sum", "cksum {} > {}.sum", ":::",
+                *(f"in/{number}" for number in range(options.files))], cwd=work)
+
+        shared = ("-oControlMaster=auto", f"-oControlPath={base}/control", "-oControlPersist=3")
         tools = {"gpl": (lambda: seconds(node, "run", *JOB), "out/*"),
-                 "parallel": (lambda: seconds(subprocess.run, parallel, cwd=work), "in/*.sum"),
-                 "parallel -M": (lambda: seconds(subprocess.run, ["parallel", "-M", *parallel[1:]], cwd=work),
-                                 "in/*.sum")}
+                 "parallel": (parallel, "in/*.sum"),
+                 "parallel, one connection": (lambda: parallel(*shared), "in/*.sum")}
         times = {name: [] for name in tools}
         for _ in range(options.rounds):
             for name, (run, results) in tools.items():
@@ -57,7 +61,7 @@ def compare(node, base, options):
                 times[name].append(run())
                 assert len(list(work.glob(results))) == options.files
     for name, each in times.items():
-        print(f"{name:12} {statistics.median(each):6.1f} s")
+        print(f"{name:25} {statistics.median(each):6.1f} s")
 
 
 def peak_mib(pid):
