@@ -273,6 +273,10 @@ is linked with MPI or imports mpi4py. For a wrapper script, pass *--mpi=pmix*. Y
 call *mpirun* directly; it starts one rank for each task. All ranks get the script's exported
 variables. A single task needs *--mpi=pmix* only if Open MPI reports that it was started by srun.
 
+On Linux, *srun* also samples the tasks on the first node, and warns if one loads an MPI
+library without a launcher. *--mpi=none* silences the warning. A short-lived process can
+escape it. A process with PyTorch counts only if it also loads mpi4py.
+
 *srun* honours *--ntasks* (at most 65,536), *--nodes*, *--ntasks-per-node*,
 *--ntasks-per-gpu*, *--cpus-per-task*, the GPU options, *--overcommit*, *--time*, *--chdir*,
 *--output*, *--error*, *--open-mode*, *--label*, *--kill-on-bad-exit*, *--preserve-env* and

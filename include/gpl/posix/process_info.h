@@ -57,6 +57,8 @@ OpenFiles open_files_of(pid_t pid, std::size_t max_descriptors, const std::strin
 std::uint64_t bytes_written_by(pid_t pid);
 /// The resident part of its mapped files.
 std::uint64_t mapped_file_bytes(pid_t pid);
+/// One line for each mapping, which ends with the path of its file. Only Linux reports them.
+std::string memory_map_of(pid_t pid);
 
 /// Whether the process has installed a handler for the signal.
 bool handles_signal(pid_t pid, int number);

@@ -188,6 +188,7 @@ OpenFiles open_files_of(pid_t pid, std::size_t max_descriptors, const std::strin
 std::uint64_t bytes_written_by(pid_t pid) { return query_usage(pid).ri_logical_writes; }
 
 std::uint64_t mapped_file_bytes(pid_t) { return 0; }
+std::string memory_map_of(pid_t) { return ""; }
 
 bool handles_signal(pid_t pid, int number) {
   std::array<int, 4> name = {CTL_KERN, KERN_PROC, KERN_PROC_PID, pid};

@@ -116,6 +116,8 @@ std::uint64_t mapped_file_bytes(pid_t pid) {
   return parse_counter(read_proc(pid, "status"), "RssFile:").value_or(0) * 1024;
 }
 
+std::string memory_map_of(pid_t pid) { return read_proc(pid, "maps"); }
+
 bool handles_signal(pid_t pid, int number) {
   constexpr std::size_t max_status_bytes = std::size_t{1} << 20U;
   const std::string status =

@@ -178,6 +178,7 @@ OpenFiles open_files_of(pid_t pid, std::size_t, const std::string& prefix) {
 
 std::uint64_t bytes_written_by(pid_t) { return 0; }
 std::uint64_t mapped_file_bytes(pid_t) { return 0; }
+std::string memory_map_of(pid_t) { return ""; }
 
 bool handles_signal(pid_t pid, int number) {
   const std::string mask = read_utility({"ps", "-o", "caught=", "-p", std::to_string(pid)});

@@ -9,8 +9,10 @@
 #include <set>
 
 #include "gpl/core/text.h"
+#include "gpl/gang/process_watch.h"
 #include "gpl/gang/program_scan.h"
 #include "gpl/gang/report_line.h"
+#include "gpl/posix/descendants.h"
 #include "gpl/posix/file.h"
 #include "slurm/runtime/batch_signals.h"
 #include "slurm/runtime/exec_command.h"
@@ -78,12 +80,22 @@ bool is_mpi_program(const posix::Command& command) {
          ldd.out().find("libmpi") != std::string::npos;
 }
 
-void warn_of_wrapped_mpi(const posix::Command& task) {
+bool warn_of_wrapped_mpi(const posix::Command& task) {
   const gang::ProgramScan scan(task);
-  if (scan.mentions("mpirun") || scan.mentions("mpiexec")) return;
-  if (const std::string program = mpi_program_in(scan, task); !program.empty())
+  if (scan.mentions("mpirun") || scan.mentions("mpiexec")) return false;
+  const std::string program = mpi_program_in(scan, task);
+  if (!program.empty())
     gang::report_line("srun: warning: " + printable(program) +
                       " uses MPI, but its copies form one world only with --mpi=pmix");
+  return !program.empty();
+}
+
+std::string loaded_mpi_warning(pid_t pid) {
+  const std::string name = posix::process_name(pid);
+  if (!gang::is_mpi_singleton(pid)) return "";
+  return "srun: warning: " + name +
+         " has loaded MPI, but each task is rank 0 of its own world. Pass --mpi=pmix to srun to "
+         "join them, or --mpi=none if they are independent";
 }
 
 void allow_mpi_singleton(const Step& step, posix::Command& task) {
@@ -97,7 +109,7 @@ void allow_mpi_singleton(const Step& step, posix::Command& task) {
       has_open_mpi && !scan.mentions("SLURM_STEP_ID") &&
       std::ranges::any_of(
           split("deepspeed dolfin dolfinx h5py horovod lammps netCDF4 petsc4py", ' '), is_imported);
-  if (step.uses_mpi || may_load_mpi || scan.imports("mpi4py") ||
+  if (step.mpi == StepMpi::requested || may_load_mpi || scan.imports("mpi4py") ||
       !mpi_program_in(scan, task).empty() || (has_open_mpi && is_mpi_program(task)))
     std::erase(task.environment, "SLURM_STEP_ID=" + std::to_string(step.number));
 }

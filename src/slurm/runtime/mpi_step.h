@@ -12,8 +12,12 @@ namespace gpl::slurm {
 /// Without Slurm's PMI server, each copy of such a program would run as rank 0 of 1.
 bool is_mpi_program(const posix::Command& command);
 
-/// Warns if the tasks start an MPI program through a script or another program.
-void warn_of_wrapped_mpi(const posix::Command& task);
+/// Warns if the tasks start an MPI program through a script or another program. Returns whether it
+/// did.
+bool warn_of_wrapped_mpi(const posix::Command& task);
+
+/// Returns a warning if this process of a step with several tasks has loaded MPI, or "".
+std::string loaded_mpi_warning(pid_t pid);
 
 /// Lets the only task of a step initialize MPI without a launcher.
 void allow_mpi_singleton(const Step& step, posix::Command& task);

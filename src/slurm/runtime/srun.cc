@@ -89,9 +89,11 @@ Result<int> run_srun_step(const std::vector<std::string>& arguments) {
   // The name of a single node is chosen after the job has started.
   const std::vector<std::string> nodes = batch_nodes(resources.nodes > 1 ? job.value() : caller);
   if (is_in_place(caller)) export_step_variables(caller, step, places.value(), nodes);
-  if (step.tasks > 1 && (step.uses_mpi || is_mpi_program(caller)))
+  if (step.tasks > 1 && (step.mpi == StepMpi::requested || is_mpi_program(caller)))
     return run_under_mpirun(step, context, places.value(), std::move(caller));
-  if (step.tasks > 1) warn_of_wrapped_mpi(caller);
+  // One warning is enough.
+  if (step.tasks > 1 && step.mpi == StepMpi::unspecified && warn_of_wrapped_mpi(caller))
+    step.mpi = StepMpi::none;
   if (step.tasks == 1 && is_in_place(caller)) allow_mpi_singleton(step, caller);
   load_prelude_in_task(interpreter, caller);
   return run_step(step, StepTasks(step, places.value(), context, caller, job.value()),

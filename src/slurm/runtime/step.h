@@ -21,6 +21,9 @@ struct JobResources {
   std::map<std::string, std::uint32_t> node_numbers = {};  ///< by name, alias or address
 };
 
+/// The value of --mpi.
+enum class StepMpi { unspecified, none, requested };
+
 /// One srun command line.
 struct Step {
   std::vector<std::string> command;
@@ -48,7 +51,7 @@ struct Step {
   bool labels = false;
   bool overlaps = false;  ///< it does not wait for the resources of other steps
   bool kills_on_failure = false;
-  bool uses_mpi = false;
+  StepMpi mpi = StepMpi::unspecified;
 };
 
 /// Returns Code::invalid for an option that gpl cannot honour, and for a step that needs more than

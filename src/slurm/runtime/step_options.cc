@@ -99,7 +99,7 @@ class StepReader {
     else if (name == "kill-on-bad-exit")
       step_.kills_on_failure = value != "0";
     else if (name == "mpi")
-      step_.uses_mpi = value != "none";
+      step_.mpi = value != "none" ? StepMpi::requested : StepMpi::none;
     else if (name == "multi-prog")
       has_many_programs_ = true;
     else if (name == "preserve-env")

@@ -7,9 +7,11 @@
 #include <array>
 #include <csignal>
 #include <deque>
+#include <optional>
 #include <utility>
 
 #include "gpl/gang/child.h"
+#include "gpl/gang/process_watch.h"
 #include "gpl/gang/report_line.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/signal_numbers.h"
@@ -18,6 +20,7 @@
 #include "slurm/runtime/batch_signals.h"
 #include "slurm/runtime/exec_command.h"
 #include "slurm/runtime/input_copies.h"
+#include "slurm/runtime/mpi_step.h"
 #include "slurm/runtime/output_files.h"
 
 namespace gpl::slurm {
@@ -217,6 +220,9 @@ Result<int> run_step(const Step& step, const StepTasks& tasks,
   if (!signals.ok()) return signals.error();
   if (Status started = start_tasks(running, step, tasks, places); !started.ok())
     return started.error();
+  std::optional<gang::ProcessWatch> watch;
+  if (step.tasks > 1 && step.mpi == StepMpi::unspecified)
+    watch.emplace(*loop.value(), loaded_mpi_warning);
   loop.value()->run();
   return W_EXITCODE(running.exit_code(), 0);
 }
