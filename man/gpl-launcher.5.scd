@@ -64,8 +64,12 @@ env, time, nice, timeout, stdbuf, numactl or uv.
 
 Without a launcher, *gpl* reads the scripts that the command names and the modules that
 they import from the job's directory, up to 200 files and 4 MiB. It warns if they call
-accelerate or deepspeed, or create a Lightning Trainer without num_nodes. *--launcher
-plain* silences this.
+accelerate or deepspeed, or create a Lightning Trainer without num_nodes.
+
+*gpl* also samples the processes of the first node. It warns if a launcher has started all
+its ranks there, or on Linux if a process loads MPI without a launcher. A short-lived
+process can escape this. It also warns if Lightning logs the end of training but no
+distributed start. *--launcher plain* silences all these warnings.
 
 *plain*
 	Any other program. It runs once on each node, or *--ranks-per-node* times, with RANK,

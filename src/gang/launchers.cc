@@ -12,12 +12,14 @@
 #include "gang/nccl_settings.h"
 #include "gpl/core/command_line.h"
 #include "gpl/core/text.h"
+#include "gpl/gang/process_watch.h"
 #include "gpl/gang/program_scan.h"
 #include "gpl/gang/report_line.h"
 #include "gpl/gang/roles.h"
 #include "gpl/net/address.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/process_info.h"
 #include "gpl/posix/this_process.h"
 
 namespace gpl::gang {
@@ -433,6 +435,30 @@ std::vector<std::string> launcher_names() {
   for (const LauncherRow& row : launcher_rows())
     names.insert(names.end(), row.names.begin(), row.names.end());
   return names;
+}
+
+std::string separate_world_warning(pid_t pid) {
+  const std::vector<std::string> variables = posix::searchable_environment(pid);
+  const auto are_equal = [&](const char* world_size, const char* local_size) {
+    const auto size = posix::value_in(variables, world_size);
+    return size && size == posix::value_in(variables, local_size);
+  };
+  const auto warning = [](const std::string& launcher) {
+    return "warning: " + launcher +
+           " has started all its ranks on one node, so each node may run its own copy. To join "
+           "them, pass --launcher " +
+           launcher + ". If they are independent, pass --launcher plain";
+  };
+  if (posix::value_in(variables, "TORCHELASTIC_RUN_ID") &&
+      are_equal("WORLD_SIZE", "LOCAL_WORLD_SIZE"))
+    return warning(posix::value_in(variables, "ACCELERATE_MIXED_PRECISION") ? "accelerate"
+                                                                            : "torchrun");
+  if (are_equal("WORLD_SIZE", "LOCAL_SIZE")) return warning("deepspeed");
+  if (are_equal("OMPI_COMM_WORLD_SIZE", "OMPI_COMM_WORLD_LOCAL_SIZE")) return warning("openmpi");
+  if (are_equal("PMI_SIZE", "MPI_LOCALNRANKS")) return warning("mpich");
+  if (!is_mpi_singleton(pid)) return "";
+  return "warning: the job has loaded MPI, but each process is rank 0 of its own world. To join "
+         "them, start the command with mpirun. If they are independent, pass --launcher plain";
 }
 
 Result<NodeWork> work_of(const wire::GangPlan& plan, const wire::in_gang::Go& go,

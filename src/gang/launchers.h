@@ -40,6 +40,9 @@ struct NodeWork {
   std::string directory_link = {};    ///< a shared link, which the node must remove
 };
 
+/// Returns a warning if the process is a rank of a world that includes no other node, or "".
+std::string separate_world_warning(pid_t pid);
+
 /// Writes what launchers read and run into `folder`.
 Result<NodeWork> work_of(const wire::GangPlan& plan, const wire::in_gang::Go& go,
                          const posix::Command& command, const std::string& folder);

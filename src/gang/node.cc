@@ -16,6 +16,7 @@
 #include "gpl/gang/child.h"
 #include "gpl/gang/node_extension.h"
 #include "gpl/gang/own_host_name.h"
+#include "gpl/gang/process_watch.h"
 #include "gpl/gang/remote_input.h"
 #include "gpl/gang/report_line.h"
 #include "gpl/gang/roles.h"
@@ -203,6 +204,8 @@ class Node {
     work_ = std::move(work).value();
     go_ = go;
     if (plan_.node == 0) advise(work_->advice);
+    if (plan_.node == 0 && lacks_launcher() && work_->advice.empty())
+      world_watch_.emplace(loop_, separate_world_warning);
     if (work_->uses_jax && go.sites.size() > 1 && plan_.gpus == 0)
       advise(resolve_own_name_to(go.sites[plan_.node].address, folder_));
     // Lightning's log may be redirected.
@@ -211,6 +214,11 @@ class Node {
                    "Lightning has not logged its start. If the job hangs, pass "
                    "--ranks-per-node with the Trainer's number of devices");
     for (const NodeWork::Process& process : work_->processes) start(process);
+  }
+
+  /// Whether the job has several nodes, and a launcher was neither named nor detected.
+  bool lacks_launcher() const {
+    return work_ && work_->is_plain && plan_.gang.launcher.empty() && plan_.peers.size() > 1;
   }
 
   void advise(const std::string& text) const {
@@ -256,6 +264,10 @@ class Node {
             }
             if (wrote->bytes.find("All distributed processes registered") != std::string::npos)
               lightning_advice_.cancel();
+            // The Trainer may be in an installed package, which the scan does not read.
+            if (is_watched && lacks_launcher() &&
+                wrote->bytes.find("`Trainer.fit` stopped") != std::string::npos)
+              work_->uses_lightning = true;
             // How a launcher takes its own SIGTERM would bury what the ranks have said.
             if (rank || !stops_ || !has_seen_ranks_) lines.add(*wrote);
             return children_.at(call).obey(Took{wrote->bytes.size()});
@@ -479,6 +491,7 @@ class Node {
   bool is_alone_ = false;  ///< it waits for no other node
   posix::Timer timer_;
   posix::Timer lightning_advice_;
+  std::optional<ProcessWatch> world_watch_;
 };
 
 }  // namespace

@@ -1,5 +1,6 @@
 """Warnings about what a job really does, where reading its scripts would show nothing."""
 import pytest
+from batch_hosts import batch_hosts
 from test_batch_scripts import script, succeed
 
 # Maps the files that it is given, as the dynamic loader would.
@@ -20,3 +21,24 @@ def test_srun_warns_once_if_separate_tasks_load_mpi(run, step, warnings):
     (run.work / "load.py").write_text(LOADER)
     done = succeed(run, "run", script(run, [], f"srun -O {step}"), text=True)
     assert (done.stdout + done.stderr).count("--mpi=pmix") == warnings
+
+
+@pytest.fixture(scope="module")
+def lab(gpl):
+    with batch_hosts(gpl) as first:
+        (first.work / "load.py").write_text(LOADER)
+        yield first
+
+
+@pytest.mark.parametrize("flags, command, advice", [
+    ("", "TORCHELASTIC_RUN_ID=none WORLD_SIZE=1 sleep 1", "--launcher torchrun"),
+    ("", "TORCHELASTIC_RUN_ID=none sleep 1", None),
+    ("--launcher plain", "TORCHELASTIC_RUN_ID=none WORLD_SIZE=1 sleep 1", None),
+    ("", "PMI_SIZE=2 MPI_LOCALNRANKS=2 sleep 1", "--launcher mpich"),
+    ("", "python3 load.py libmpi", "with mpirun"),
+    ("", "echo '`Trainer.fit` stopped: `max_epochs=1` reached.'", "num_nodes"),
+])
+def test_nodes_that_form_separate_worlds_are_reported(lab, flags, command, advice):
+    done = succeed(lab, "run", "--nodes", "2", *flags.split(), "--", "sh", "-c", command, text=True)
+    found = [line for line in done.stderr.splitlines() if "its own" in line]
+    assert len(found) == bool(advice) and all(advice in line for line in found), done.stderr
