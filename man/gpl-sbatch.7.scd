@@ -137,7 +137,8 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 	*ALL* passes all your variables, *NONE* passes none, and _NAME_[=_VALUE_] passes one.
 	Without this option, the variables that the script mentions as $_NAME_ are passed, but
 	not those that only a program reads. *gpl* also searches the first 64 KiB of up to 100
-	shell files that the script sources or runs by a relative path.
+	shell files that the script sources or runs by a relative path. One line at submission
+	reports the variables that are left out. Any *--export* silences it.
 
 	Variables that describe your machine, such as PATH, HOME and LD_LIBRARY_PATH, are passed
 	only if the option names them. A variable is passed as with *--secret* if its name has a

@@ -11,6 +11,7 @@
 #include "gpl/jobspec/env_file.h"
 #include "gpl/jobspec/input_warnings.h"
 #include "gpl/jobspec/project_defaults.h"
+#include "gpl/slurm/submit/batch_export.h"
 #include "gpl/slurm/submit/batch_translation.h"
 #include "gpl/slurm/syntax/batch_directives.h"
 
@@ -43,7 +44,7 @@ Result<JobRequest> request_for_script(std::span<const cli::OptionRow> table,
   Result<slurm::BatchOptions> translated =
       slurm::translate_batch_script(text, file, flags, here.value());
   if (!translated.ok()) return translated.error();
-  auto& [options, batch, notes, hosts, requeues, is_exclusive, stop, min_nodes] =
+  auto& [options, batch, notes, hosts, requeues, is_exclusive, stop, min_nodes, has_export] =
       translated.value();
   options.rest = flags.rest;
   // The translation depends on these, so only the script and the flags can set them.
@@ -63,6 +64,9 @@ Result<JobRequest> request_for_script(std::span<const cli::OptionRow> table,
   if (Status permitted = check_request_kind(asked.value().job); !permitted.ok())
     return permitted.error();
   asked.value().attachments[std::string(attempt::script_path)] = text;
+  if (std::string note = slurm::withheld_variables_note(asked.value().job.spec);
+      !has_export && !note.empty())
+    notes.push_back(std::move(note));
   for (const std::string& note : notes) client::Voice(options.has("quiet")).say(note);
   if (min_nodes > 0)
     asked.value().with_nodes = [table, flags, text, least = min_nodes](std::uint32_t nodes) {

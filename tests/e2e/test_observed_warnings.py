@@ -23,6 +23,17 @@ def test_srun_warns_once_if_separate_tasks_load_mpi(run, step, warnings):
     assert (done.stdout + done.stderr).count("--mpi=pmix") == warnings
 
 
+@pytest.mark.parametrize("directives, flags, body, is_reported", [
+    ([], [], "true", True),
+    ([], [], "echo $SEED", False),
+    ([], ["--env", "SEED"], "true", False),
+    (["--export=NONE"], [], "true", False),
+])
+def test_variables_that_a_batch_script_does_not_get_are_named(run, directives, flags, body, is_reported):
+    done = succeed(run, "run", *flags, script(run, directives, body), env={"SEED": "7"}, text=True)
+    assert ("SEED" in done.stderr and "--export=ALL" in done.stderr) == is_reported
+
+
 @pytest.fixture(scope="module")
 def lab(gpl):
     with batch_hosts(gpl) as first:

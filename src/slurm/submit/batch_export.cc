@@ -168,4 +168,30 @@ cli::ParsedOptions options_for_export(const std::optional<std::string>& list,
   return options;
 }
 
+std::string withheld_variables_note(const JobSpec& spec) {
+  // Nearly every session has some of these. PYTHONPATH is handled with the Python environment.
+  const std::vector<std::string_view> usual = split(
+      "LANG LANGUAGE LC_* TERM_* COLORTERM EDITOR VISUAL PAGER LESS* MOTD_SHOWN DOCKER_HOST "
+      "PYTHONPATH",
+      ' ');
+  std::vector<std::string> names;
+  for (const std::string& entry : probe::own_environment()) {
+    std::string name = entry.substr(0, entry.find('='));
+    const auto matches_name = [&](std::string_view glob) { return probe::matches(glob, name); };
+    if (is_variable_name(name) && !describes_machine(name) &&
+        std::ranges::none_of(usual, matches_name) &&
+        std::ranges::count(spec.env, name, &EnvironmentVariable::name) == 0 &&
+        std::ranges::count(spec.secrets, name) == 0)
+      names.push_back(std::move(name));
+  }
+  if (names.empty()) return "";
+  constexpr std::size_t max_names = 5;
+  if (const std::size_t count = names.size(); count > max_names) {
+    names.resize(max_names);
+    names.push_back(std::to_string(count - max_names) + " more");
+  }
+  return "variables that the script does not mention are not passed: " + in_words(names) +
+         ". If a program reads them, pass --env NAME or add '#SBATCH --export=ALL'";
+}
+
 }  // namespace gpl::slurm

@@ -125,6 +125,7 @@ class BatchTranslation {
     if (dialect_ == Dialect::slurm) export_task_counts();
     settle_files();
     cli::ParsedOptions& options = result_.options;
+    result_.has_export = texts_.contains("export");
     if (dialect_ == Dialect::gpl)
       options.add(options_for_export(text_of("export"), script, flags_));
     if (!flags_.has("out") && !flags_.has("no-stage")) options.values["out"] = {"."};

@@ -16,6 +16,9 @@ namespace gpl::slurm {
 cli::ParsedOptions options_for_export(const std::optional<std::string>& list,
                                       std::string_view script, const cli::ParsedOptions& flags);
 
+/// Names the current variables that sbatch would pass and that `spec` lacks. Returns "" for none.
+std::string withheld_variables_note(const JobSpec& spec);
+
 /// Returns the lines of `script` and of the shell files that it sources or runs, without comment
 /// lines. Follows up to 100 files, and reads the first 64 KiB of each.
 std::string with_included_scripts(std::string_view script);
