@@ -39,6 +39,9 @@ unavailable GPUs come first, then idle ones, then the other held ones.
 
 # MEASUREMENTS
 
+Utilization is that of the busiest engine, including video encoders and decoders if the
+driver reports them.
+
 NVIDIA
 	One long-lived *nvidia-smi*. A card in MIG mode reports no utilization.
 

@@ -44,6 +44,23 @@ TEST_CASE("an AMD card reports all four values") {
   CHECK(gpu.read(0) == GpuReading{42, 4096, 55, 120'000});
 }
 
+TEST_CASE("AMD's video engine counts as load") {
+  SysfsCard gpu(AcceleratorKind::rocm);
+  gpu.set("device/gpu_busy_percent", "1");
+  gpu.set("device/vcn_busy_percent", "80");
+  CHECK(gpu.read(0) == GpuReading{80});
+}
+
+TEST_CASE("Intel's video engines count as load") {
+  SysfsCard gpu(AcceleratorKind::xpu);
+  gpu.set("device/tile0/gt0/gtidle/idle_residency_ms", "1000");
+  gpu.set("device/tile0/gt1/gtidle/idle_residency_ms", "1000");
+  gpu.read(0);
+  gpu.set("device/tile0/gt0/gtidle/idle_residency_ms", "3000");
+  gpu.set("device/tile0/gt1/gtidle/idle_residency_ms", "1500");
+  CHECK(gpu.read(2000) == GpuReading{75});
+}
+
 TEST_CASE("implausible and missing values are absent") {
   SysfsCard gpu(AcceleratorKind::rocm);
   gpu.set("device/gpu_busy_percent", "65535");

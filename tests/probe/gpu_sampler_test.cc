@@ -100,13 +100,13 @@ TEST_CASE_FIXTURE(ScriptedGpus, "the child of a wrapper script dies with a kille
 }
 
 TEST_CASE_FIXTURE(ScriptedGpus, "rows are matched by UUID, among garbage") {
-  start("head -c 9000 /dev/zero; echo; echo 0, GPU-1, 7, 0, 30, 1.5, P0, None; exec sleep 100");
+  start("head -c 9000 /dev/zero; echo; echo 0, GPU-1, 7, 0, 30, 1.5, P0, None,,; exec sleep 100");
   CHECK(reads("cuda:1", {7, 0, 30, 1500}));
   CHECK(sampler->latest().by_device.size() == 1);
 }
 
 TEST_CASE_FIXTURE(ScriptedGpus, "a tool that exits is reported and restarted") {
-  start("if [ -e fixed ]; then echo 0, GPU-0, 7,,,,,; else echo no driver >&2; fi");
+  start("if [ -e fixed ]; then echo 0, GPU-0, 7,,,,,,,; else echo no driver >&2; fi");
   CHECK(reports("cuda:0, cuda:1: nvidia-smi exited: no driver"));
   root.write("fixed", "");
   CHECK(reads("cuda:0", {7}));
@@ -144,6 +144,14 @@ TEST_CASE_FIXTURE(ScriptedGpus, "an unknown field and a bad card do not hide the
   CHECK(reports("cuda:0: Unable to determine the device handle"));
   CHECK(has_fault("cuda:0", gpl::DeviceOutage::faulty));
   CHECK_FALSE(sampler->latest().faults.contains("cuda:1"));
+}
+
+TEST_CASE_FIXTURE(ScriptedGpus, "a driver without the video fields still reports load and faults") {
+  set_case(R"({"known_absent": ["utilization.encoder", "utilization.decoder"], "gpus": [
+    {"uuid": "GPU-0", "gpu_recovery_action": "Reset"}, {"uuid": "GPU-1", "utilization.gpu": 9}]})");
+  start_fake();
+  CHECK(reads("cuda:1", {9}));
+  CHECK(has_fault("cuda:0", gpl::DeviceOutage::faulty));
 }
 
 TEST_CASE_FIXTURE(ScriptedGpus, "a hung nvidia-smi does not delay an AMD card") {
@@ -194,7 +202,7 @@ TEST_CASE_FIXTURE(ScriptedGpus, "a fault affects only its card, and clears by it
 TEST_CASE_FIXTURE(ScriptedGpus,
                   "a driver that new processes cannot open is noticed beside a working loop") {
   start(R"(if [ -e upgraded ]; then echo Failed to initialize NVML: mismatch; exit 18; fi
-    while :; do echo 0, GPU-0, 7,,,,,; echo 1, GPU-1, 7,,,,,
+    while :; do echo 0, GPU-0, 7,,,,,,,; echo 1, GPU-1, 7,,,,,,,
     case "$*" in *--loop*) sleep 0.05;; *) exit;; esac; done)");
   REQUIRE(reads("cuda:1", {7}));
   root.write("upgraded", "");
@@ -205,7 +213,7 @@ TEST_CASE_FIXTURE(ScriptedGpus,
 
 TEST_CASE_FIXTURE(ScriptedGpus, "a tool without loop mode is queried repeatedly") {
   start(R"(case "$*" in *--loop*) echo Invalid option; exit 2;; esac
-    echo 0, GPU-0, 7,,,,,; echo 1, GPU-1, 7,,,,,)");
+    echo 0, GPU-0, 7,,,,,,,; echo 1, GPU-1, 7,,,,,,,)");
   CHECK(reads("cuda:1", {7}));
   CHECK(sampler->latest().faults.empty());
 }

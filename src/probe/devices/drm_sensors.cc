@@ -29,6 +29,7 @@ GpuReading DrmSensors::read(Instant now) {
   const std::string status = sysfs_word(root_, drm_ + "/device/power/runtime_status");
   if (status == "suspended" || status == "suspending") {
     idle_ms_ = {};
+    media_idle_ms_ = {};
     energy_microjoules_ = {};
     next_read_at_ = now;
     return {.utilization_percent = 0, .memory_used_bytes = memory_used_bytes()};
@@ -107,6 +108,7 @@ GpuReading DrmSensors::read_amd() const {
   GpuReading reading;
   reading.utilization_percent =
       scaled_in_range<std::uint32_t>(number(device, {"gpu_busy_percent"}), 1, 0, 100);
+  add_video_load(number(device, {"vcn_busy_percent"}), reading);
   reading.memory_used_bytes = memory_used_bytes();
   reading.power_milliwatts = scaled_in_range<std::uint32_t>(
       number(hwmon_, {"power1_average", "power1_input"}), 1e-3, 0, max_gpu_milliwatts);
@@ -124,6 +126,10 @@ GpuReading DrmSensors::read_intel(Instant now) {
       reading.utilization_percent =
           scaled_in_range<std::uint32_t>(1 - std::min(*idle, 1.0), 100, 0, 100);
   }
+  // Since Battlemage, the video engines sleep separately.
+  const std::optional<double> media = number(drm_, {"device/tile0/gt1/gtidle/idle_residency_ms"});
+  if (const std::optional<double> idle = media_idle_ms_.rate(media, now))
+    add_video_load(100 * (1 - *idle), reading);
   // Microjoules per millisecond are milliwatts.
   const std::optional<double> power =
       energy_microjoules_.rate(number(hwmon_, {"energy1_input", "energy2_input"}), now);

@@ -60,6 +60,7 @@ class DrmSensors {
   Instant next_locate_at_;
   Instant next_read_at_;
   Counter idle_ms_;
+  Counter media_idle_ms_;
   Counter energy_microjoules_;
   GpuReading last_;
 };

@@ -412,7 +412,10 @@ bool drop_unknown_nvidia_field(std::string_view message, std::vector<std::string
   constexpr std::size_t min_fields = 2;
   const std::optional<std::string> field = unknown_nvidia_field(message);
   if (!field || fields.size() <= min_fields || std::erase(fields, *field) == 0) return false;
-  std::erase(fields, recovery_action_field);
+  if (is_video_field(*field))
+    std::erase_if(fields, is_video_field);
+  else
+    std::erase(fields, recovery_action_field);
   return true;
 }
 

@@ -60,8 +60,13 @@ NvidiaCards parse_nvidia_query(std::string_view text, const std::vector<std::str
 /// The field that this driver's tool does not know, by its message: one such fails the whole query.
 std::optional<std::string> unknown_nvidia_field(std::string_view text);
 
-/// Removes the field that `message` calls unknown, and `recovery_action_field`, which a driver that
-/// lacks any other field lacks too. Returns whether the query is worth repeating.
+inline bool is_video_field(std::string_view field) {
+  return field == "utilization.encoder" || field == "utilization.decoder";
+}
+
+/// Removes the field that `message` calls unknown. The video fields are removed together. A driver
+/// that lacks any other field lacks `recovery_action_field` too. Returns whether the query is worth
+/// repeating.
 bool drop_unknown_nvidia_field(std::string_view message, std::vector<std::string>& fields);
 
 /// A PCI address as sysfs writes it: `00000000:3A:00.0` is `0000:3a:00.0`. "" for what is none.

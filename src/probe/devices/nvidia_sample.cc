@@ -22,6 +22,8 @@ std::optional<double> parse_sample_cell(std::string_view cell) {
 void set_sample_field(std::string_view field, std::optional<double> value, GpuReading& reading) {
   if (field == "utilization.gpu") {
     reading.utilization_percent = scaled_in_range<std::uint32_t>(value, 1, 0, 100);
+  } else if (is_video_field(field)) {
+    add_video_load(value, reading);
   } else if (field == "memory.used") {
     reading.memory_used_bytes =
         scaled_in_range<std::uint64_t>(value, 1 << 20, 0, max_gpu_memory_bytes);
@@ -36,8 +38,14 @@ void set_sample_field(std::string_view field, std::optional<double> value, GpuRe
 }  // namespace
 
 std::vector<std::string> nvidia_sample_fields() {
-  return {"utilization.gpu", "memory.used", "temperature.gpu",
-          "power.draw",      "pstate",      std::string(recovery_action_field)};
+  return {"utilization.gpu",
+          "memory.used",
+          "temperature.gpu",
+          "power.draw",
+          "pstate",
+          std::string(recovery_action_field),
+          "utilization.encoder",
+          "utilization.decoder"};
 }
 
 std::optional<NvidiaSample> parse_nvidia_sample(std::string_view line,

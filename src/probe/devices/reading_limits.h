@@ -4,6 +4,8 @@
 #include <cstdint>
 #include <optional>
 
+#include "gpl/core/gpu_reading.h"
+
 namespace gpl::probe {
 
 /// Drivers report a failed sensor with values such as 511 or 65535.
@@ -20,6 +22,14 @@ std::optional<Number> scaled_in_range(std::optional<double> value, double scale,
   const double scaled = *value * scale;
   if (std::isnan(scaled) || scaled < min || scaled > max) return std::nullopt;
   return static_cast<Number>(std::llround(scaled));
+}
+
+/// Raises the utilization to that of a video engine. An unknown utilization stays unknown, because
+/// an idle video engine does not mean an idle card.
+inline void add_video_load(std::optional<double> percent, GpuReading& reading) {
+  const auto load = scaled_in_range<std::uint32_t>(percent, 1, 0, 100);
+  if (reading.utilization_percent && load > reading.utilization_percent)
+    reading.utilization_percent = load;
 }
 
 }  // namespace gpl::probe
