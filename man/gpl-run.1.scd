@@ -1302,6 +1302,14 @@ GPL_GPUS, CUDA_VISIBLE_DEVICES, ROCR_VISIBLE_DEVICES, HIP_VISIBLE_DEVICES
 	Empty if the job requested no GPU. To use a GPU, request it with *--gpus*. See
 	RESOURCES.
 
+GPL_GPU_UUIDS, GPL_GPU_PCI_ADDRESSES, GPL_GPU_RENDER_NODES
+	The job's cards, separated by commas, in the order of GPL_GPUS. A list is unset if
+	one of the cards lacks the value.
+
+DRI_PRIME, MESA_VK_DEVICE_SELECT_FORCE_DEFAULT_DEVICE
+	The first selects the job's first AMD or Intel card for Mesa's OpenGL and Vulkan. The
+	second hides the other cards from Vulkan, and is set if the job has only one.
+
 NCCL\_\*, RCCL\_\*, CUDA_MPS_PIPE_DIRECTORY, HSA_OVERRIDE_GFX_VERSION and other driver settings
 	The worker's values, or yours in a local run.
 

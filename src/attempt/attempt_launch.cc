@@ -33,6 +33,7 @@
 #include "gpl/posix/file.h"
 #include "gpl/posix/job_files.h"
 #include "gpl/posix/this_process.h"
+#include "gpl/probe/device_nodes.h"
 #include "gpl/probe/glob.h"
 #include "gpl/probe/machine.h"
 #include "gpl/probe/python_env.h"
@@ -490,6 +491,9 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
   source.user = account ? probe::User{account->uid, account->name, account->home, "/bin/sh"} : user;
   source.temp_folder = temp_folder;
   source.devices = std::move(devices).value();
+  const std::vector<DeviceChoice> chosen = choices_of(order.allocation);
+  add_card_identities(chosen, offer.accelerators,
+                      probe::render_nodes_of(chosen, offer.accelerators), source.devices);
   source.cpus = order.description.requirement.cpus;
   source.job = order.job;
   source.task = array_task_of(order.fence.task);

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "../temporary_folder.h"
+#include "gpl/probe/device_nodes.h"
 
 TEST_SUITE("intel") {
 
@@ -43,6 +44,22 @@ TEST_CASE("a discrete GPU is found, with its PCI identity for a name") {
   CHECK(card.driver == "6.12.1");
   CHECK_FALSE(card.memory_bytes.has_value());
   CHECK(card.usable);
+}
+
+TEST_CASE("the second card is named by its render node and selected for Mesa") {
+  const TemporaryFolder root;
+  add_card(root, 0, "0000:03:00.0");
+  add_card(root, 1, "0000:0a:00.0");
+  const std::vector<gpl::DeviceChoice> chosen = {{gpl::AcceleratorKind::xpu, 1, ""}};
+  const auto nodes = gpl::probe::render_nodes_of(chosen, cards(root), root.path());
+  gpl::DeviceEnvironment variables;
+  gpl::add_card_identities(chosen, cards(root), nodes, variables);
+  const gpl::DeviceEnvironment expected = {{{"GPL_GPU_PCI_ADDRESSES", "0000:0a:00.0"},
+                                            {"GPL_GPU_RENDER_NODES", "/dev/dri/renderD129"},
+                                            {"DRI_PRIME", "pci-0000_0a_00_0"},
+                                            {"MESA_VK_DEVICE_SELECT_FORCE_DEFAULT_DEVICE", "1"}},
+                                           {"GPL_GPU_UUIDS"}};
+  CHECK((variables == expected));
 }
 
 TEST_CASE("the integrated GPU and its virtual functions are left out") {

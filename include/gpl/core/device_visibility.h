@@ -47,4 +47,14 @@ Result<DeviceEnvironment> device_environment(const std::vector<DeviceChoice>& ch
                                              const std::vector<Accelerator>& devices,
                                              OtherCards others = OtherCards::accessible);
 
+/// Adds the variables for graphics and video APIs, whose indexes differ from the compute runtime's.
+/// Requires that `device_environment` accepts `chosen`. `render_nodes` has a path or "" for each.
+void add_card_identities(const std::vector<DeviceChoice>& chosen,
+                         const std::vector<Accelerator>& devices,
+                         const std::vector<std::string>& render_nodes,
+                         DeviceEnvironment& environment);
+
+/// The value of DRI_PRIME for a PCI address: "pci-0000_02_00_0".
+std::string mesa_device_tag(std::string pci);
+
 }  // namespace gpl

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "gpl/core/device.h"
+#include "gpl/core/device_visibility.h"
 
 namespace gpl::probe {
 
@@ -19,5 +20,10 @@ struct DeviceNodes {
 /// offer. Nothing if the node of a given card is unknown. `root` stands in for / in tests.
 std::optional<DeviceNodes> nodes_of_other_cards(const std::vector<Accelerator>& given,
                                                 const std::string& root = "");
+
+/// The path of each chosen card's render node, or "" if it has none. All must be among `cards`.
+std::vector<std::string> render_nodes_of(const std::vector<DeviceChoice>& chosen,
+                                         const std::vector<Accelerator>& cards,
+                                         const std::string& root = "");
 
 }  // namespace gpl::probe

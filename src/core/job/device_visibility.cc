@@ -226,4 +226,39 @@ Result<DeviceEnvironment> device_environment(const std::vector<DeviceChoice>& ch
   return environment;
 }
 
+void add_card_identities(const std::vector<DeviceChoice>& chosen,
+                         const std::vector<Accelerator>& devices,
+                         const std::vector<std::string>& render_nodes,
+                         DeviceEnvironment& environment) {
+  std::vector<std::string> uuids;
+  std::vector<std::string> addresses;
+  for (const DeviceChoice& choice : chosen) {
+    const Accelerator& card = *find_device(devices, choice);
+    uuids.push_back(choice.slice.empty() ? card.uuid : choice.slice);
+    addresses.push_back(card.pci);
+  }
+  const auto add_list = [&](const char* name, const std::vector<std::string>& values) {
+    if (values.empty() || std::ranges::count(values, std::string()) > 0)
+      environment.unset.emplace_back(name);
+    else
+      environment.set.push_back({name, joined(values, ",")});
+  };
+  add_list("GPL_GPU_UUIDS", uuids);
+  add_list("GPL_GPU_PCI_ADDRESSES", addresses);
+  add_list("GPL_GPU_RENDER_NODES", render_nodes);
+  // Mesa cannot drive a card that NVIDIA's driver has.
+  if (chosen.empty() || chosen.front().kind == AcceleratorKind::cuda || addresses.front().empty())
+    return;
+  environment.set.push_back({"DRI_PRIME", mesa_device_tag(addresses.front())});
+  // A trailing "!" in DRI_PRIME does the same, but only Vulkan accepts it.
+  if (chosen.size() == 1)
+    environment.set.push_back({"MESA_VK_DEVICE_SELECT_FORCE_DEFAULT_DEVICE", "1"});
+}
+
+std::string mesa_device_tag(std::string pci) {
+  for (char& c : pci)
+    if (c == ':' || c == '.') c = '_';
+  return "pci-" + pci;
+}
+
 }  // namespace gpl

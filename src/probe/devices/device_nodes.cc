@@ -44,4 +44,24 @@ std::optional<DeviceNodes> nodes_of_other_cards(const std::vector<Accelerator>& 
   return others;
 }
 
+std::vector<std::string> render_nodes_of(const std::vector<DeviceChoice>& chosen,
+                                         const std::vector<Accelerator>& cards,
+                                         const std::string& root_prefix) {
+  const SystemRoot root(root_prefix);
+  std::vector<std::string> paths(chosen.size());
+  for (std::size_t i = 0; i < chosen.size(); ++i) {
+    const Accelerator& card = *find_device(cards, chosen[i]);
+    if (card.kind == AcceleratorKind::cuda) {
+      for (const DrmCard& drm : drm_cards(root, nvidia_pci_vendor))
+        if (drm.pci == card.pci) paths[i] = drm.render_node;
+    } else {
+      for (const RenderNode& node : compute_render_nodes(root))
+        if (node.device_id == card.id) paths[i].assign("/dev/dri/").append(node.name);
+    }
+    // A container's sysfs also lists the nodes that it was not given.
+    if (!root.exists(paths[i])) paths[i].clear();
+  }
+  return paths;
+}
+
 }  // namespace gpl::probe

@@ -16,6 +16,7 @@ std::string uevent_value(std::string_view text, std::string_view name);
 
 inline constexpr std::uint64_t amd_pci_vendor = 0x1002;
 inline constexpr std::uint64_t intel_pci_vendor = 0x8086;
+inline constexpr std::uint64_t nvidia_pci_vendor = 0x10de;
 
 /// One /sys/class/drm/cardN, as the kernel describes its device.
 struct DrmCard {
