@@ -1310,6 +1310,12 @@ DRI_PRIME, MESA_VK_DEVICE_SELECT_FORCE_DEFAULT_DEVICE
 	The first selects the job's first AMD or Intel card for Mesa's OpenGL and Vulkan. The
 	second hides the other cards from Vulkan, and is set if the job has only one.
 
+OMPI_MCA_hwloc_base_binding_policy, PRTE_MCA_hwloc_default_binding_policy
+	Set to *none* if the job reserves only some of the machine's CPUs, because Open MPI
+	would bind the ranks of all jobs to the same cores. The binding options of *mpirun*
+	take precedence. If it calls the second variable deprecated, pass
+	*--env PRTE_MCA_bindto=none*. To divide OMP_NUM_THREADS among the ranks, use *--nodes 1*.
+
 NCCL\_\*, RCCL\_\*, CUDA_MPS_PIPE_DIRECTORY, HSA_OVERRIDE_GFX_VERSION and other driver settings
 	The worker's values, or yours in a local run.
 

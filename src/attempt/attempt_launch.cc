@@ -241,6 +241,13 @@ std::vector<DeviceChoice> choices_of(const Allocation& allocation) {
   return choices;
 }
 
+/// Each mpirun binds its ranks from core 0 upwards, which suits only a job that has all CPUs. A
+/// gang's launcher has its own settings, and a local run reserves no CPUs by default.
+bool should_unbind_mpi(const JobDescription& job, const AttemptSite& site) {
+  if (is_gang(job) || (!site.is_keeper && !job.requirement.cpus)) return false;
+  return job.requirement.cpus.value_or(1) < site.offer.host.cpus;
+}
+
 /// Who has what `claim` needs, by the rule that jobs are placed by; "": nobody.
 std::string obstacle_of(const DeviceClaim& claim, const AttemptSite& site, Accelerator device,
                         const std::vector<DeviceHold>& holds) {
@@ -495,6 +502,7 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
   add_card_identities(chosen, offer.accelerators,
                       probe::render_nodes_of(chosen, offer.accelerators), source.devices);
   source.cpus = order.description.requirement.cpus;
+  source.unbinds_mpi = should_unbind_mpi(order.description, site);
   source.job = order.job;
   source.task = array_task_of(order.fence.task);
   source.try_number = order.try_number;
@@ -562,6 +570,11 @@ std::vector<std::string> job_environment(const EnvironmentSource& source) {
   if (source.cpus) variables["OMP_NUM_THREADS"] = std::to_string(*source.cpus);
   choose_python(source, variables);
   for (const EnvironmentVariable& asked : source.asked) variables[asked.name] = asked.value;
+  if (source.unbinds_mpi) {
+    variables.try_emplace("OMPI_MCA_hwloc_base_binding_policy", "none");
+    if (!variables.contains("PRTE_MCA_bindto"))  // the newer name of this setting
+      variables.try_emplace("PRTE_MCA_hwloc_default_binding_policy", "none");
+  }
   if (!source.import_hook.empty()) {
     std::string& path = variables["PYTHONPATH"];
     path.insert(0, source.import_hook + (path.empty() ? "" : ":"));

@@ -55,6 +55,7 @@ struct EnvironmentSource {
   std::uint32_t try_number = 1;
   std::string peer;
   std::string import_hook = {};  ///< a directory that comes first on PYTHONPATH
+  bool unbinds_mpi = false;      ///< turns off the default CPU binding of Open MPI
 };
 
 /// The attempt's environment as "NAME=VALUE", ordered by name, each name once. PATH, LANG and

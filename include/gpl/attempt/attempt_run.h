@@ -101,6 +101,7 @@ struct AttemptSite {
     posix::Timer expiry;
   } call_view = {};
   WriteSignals* write_signals = nullptr;  ///< of a keeper
+  bool is_keeper = false;                 ///< false in a local run
   std::function<void()> wants_last_room =
       {};  ///< the disk does not take what an attempt wrote last
   /// Of the latest placings, with the Python environment that was chosen.

@@ -141,6 +141,7 @@ Keeper::Keeper(const KeeperOptions& options, KeeperBeginning beginning)
                   [this] { retiring_ = true; }}) {
   posix::raise_open_files();
   family_.keep_guards();
+  site_.is_keeper = true;
   if (write_signals_.is_available()) site_.write_signals = &write_signals_;
   site_.wants_last_room = [this] { spare_room_.give_last(); };
   site_.kill_at = [this](const Fence& fence) { return held_.kill_at(fence); };
