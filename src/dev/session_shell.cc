@@ -44,7 +44,8 @@ std::string format_restoring_commands() {
   for (const std::string& entry : probe::own_environment()) {
     const std::string_view name = std::string_view(entry).substr(0, entry.find('='));
     if (name.ends_with("_VISIBLE_DEVICES") || name == "ZE_AFFINITY_MASK" ||
-        name == "CUDA_DEVICE_ORDER" || name == "VIRTUAL_ENV" || name == "TMUX_TMPDIR")
+        name == "CUDA_DEVICE_ORDER" || name == "DRI_PRIME" || name == "VIRTUAL_ENV" ||
+        name == "TMUX_TMPDIR")
       text += shell_words({"export", entry}) + "\n";
   }
   return text;

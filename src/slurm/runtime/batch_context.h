@@ -33,8 +33,9 @@ inline constexpr const char* node_names_variable = "GPL_BATCH_NODES";
 inline constexpr const char* node_aliases_variable = "GPL_BATCH_ALIASES";
 /// The path of gpl-task on any node of a gang, as shell code.
 inline constexpr const char* remote_task_helper = R"("${GPL_NODE_SOCKET%/*}/gpl-task")";
-inline constexpr const char* gpu_list_variables[] = {"CUDA_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES",
-                                                     "ZE_AFFINITY_MASK"};
+inline constexpr const char* gpu_list_variables[] = {
+    "CUDA_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES",   "ZE_AFFINITY_MASK",
+    "GPL_GPU_UUIDS",        "GPL_GPU_PCI_ADDRESSES", "GPL_GPU_RENDER_NODES"};
 
 /// Whether the command belongs to a job with BatchScript::is_in_place.
 bool is_in_place(const posix::Command& command);

@@ -104,7 +104,8 @@ void export_process_variables(posix::Command& command, const char* gpus_variable
   put_variable(command, "SLURM_TASK_PID", std::to_string(::getpid()));
   if (variable_of(command, "SLURM_GPUS_ON_NODE").empty()) return;
   for (const char* name : gpu_list_variables)
-    if (const std::string list = variable_of(command, name); !list.empty() && list != "-1")
+    if (const std::string list = variable_of(command, name);
+        !list.empty() && list != "-1" && !std::string_view(name).starts_with("GPL_"))
       return put_variable(command, gpus_variable, list);
 }
 

@@ -41,7 +41,7 @@ JobResources resources_in(const posix::Command& job) {
 void keep_exported(const std::set<std::string>& names, posix::Command& task) {
   const std::vector<std::string_view> prefixes = split(
       "SLURM GPL_ PATH= TMPDIR= BASH_ENV= ZE_AFFINITY_MASK= CUDA_DEVICE_ORDER= OMPI_ PRTE_ HYDRA_ "
-      "I_MPI_HYDRA_ MASTER_",
+      "I_MPI_HYDRA_ MASTER_ DRI_PRIME= MESA_VK_DEVICE_SELECT_",
       ' ');
   std::erase_if(task.environment, [&](const std::string& entry) {
     const std::string name = entry.substr(0, entry.find('='));

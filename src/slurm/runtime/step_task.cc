@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "gpl/core/device_visibility.h"
 #include "gpl/core/text.h"
 #include "gpl/gang/program_scan.h"
 #include "gpl/gang/remote_input.h"
@@ -13,6 +14,19 @@
 #include "slurm/runtime/shell_variables.h"
 
 namespace gpl::slurm {
+namespace {
+
+std::string first_mesa_tag(const posix::Command& task) {
+  const std::string addresses = variable_of(task, "GPL_GPU_PCI_ADDRESSES");
+  return mesa_device_tag(addresses.substr(0, addresses.find(',')));
+}
+
+/// False if the script has chosen a card itself.
+bool has_default_mesa_card(const posix::Command& task) {
+  return variable_of(task, "DRI_PRIME") == first_mesa_tag(task);
+}
+
+}  // namespace
 
 StepTasks::StepTasks(const Step& step, const std::vector<TaskPlace>& places,
                      const BatchContext& context, const posix::Command& caller,
@@ -104,6 +118,11 @@ std::string StepTasks::remote_line(const posix::Command& task, std::uint32_t ran
     if (!fields.empty() && !variable_of(task, name).empty())
       line.push_back(
           joined({name, "=\"$(echo \"$", name, "\" | cut -d, -f", joined(fields, ","), ")\""}, ""));
+  if (!fields.empty() && has_default_mesa_card(task)) {
+    line.push_back("DRI_PRIME=pci-$(echo $GPL_GPU_PCI_ADDRESSES | tr :. __ | cut -d, -f" +
+                   fields.front() + ")");
+    if (fields.size() == 1) line.emplace_back("MESA_VK_DEVICE_SELECT_FORCE_DEFAULT_DEVICE=1");
+  }
   if (is_in_place(job_)) line.insert(line.end(), {remote_task_helper, "exec"});
   for (const std::string& word : task.argv) line.push_back(remote.quoted(word));
   if (!input.empty()) line.push_back("<" + remote.quoted(input));
@@ -118,6 +137,7 @@ posix::Command StepTasks::command_of(std::uint32_t rank, const TaskPlace& place,
                  remote_line(task, rank, sends_input)};
     return task;
   }
+  const bool selects_for_mesa = has_default_mesa_card(task);
   for (const char* name : gpu_list_variables) {
     const std::string list = variable_of(task, name);
     const std::vector<std::string_view> all = split(list, ',');
@@ -125,6 +145,11 @@ posix::Command StepTasks::command_of(std::uint32_t rank, const TaskPlace& place,
     for (const std::uint32_t gpu : place.gpus)
       if (gpu < all.size()) own.emplace_back(all[gpu]);
     if (!list.empty() && !own.empty()) put_variable(task, name, joined(own, ","));
+  }
+  if (selects_for_mesa) {
+    put_variable(task, "DRI_PRIME", first_mesa_tag(task));
+    if (place.gpus.size() == 1)
+      put_variable(task, "MESA_VK_DEVICE_SELECT_FORCE_DEFAULT_DEVICE", "1");
   }
   if (is_in_place(job_))
     task.argv.insert(task.argv.begin(), {context_.folder + "/gpl-task", "exec"});

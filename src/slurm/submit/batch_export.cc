@@ -25,7 +25,7 @@ bool describes_machine(std::string_view name) {
       "PATH HOME USER LOGNAME SHELL PWD OLDPWD TMPDIR TMP TEMP HOST HOSTNAME DISPLAY MAIL TERM "
       "SHLVL _ ENV BASH_ENV PS1 LS_COLORS TMUX* SSH_* XDG_* DBUS_* LD_* GPL_* SLURM* PYTHONHOME "
       "VIRTUAL_ENV* CONDA_* _CE_* *_VISIBLE_DEVICES ZE_AFFINITY_MASK MASTER_ADDR MASTER_PORT RANK "
-      "LOCAL_RANK WORLD_SIZE";
+      "LOCAL_RANK WORLD_SIZE DRI_PRIME MESA_VK_DEVICE_SELECT_FORCE_DEFAULT_DEVICE";
   return is_of_other_launcher(name) ||
          std::ranges::any_of(split(globs, ' '), [&](std::string_view glob) {
            return probe::matches(std::string(glob), name);

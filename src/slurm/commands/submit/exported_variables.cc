@@ -18,6 +18,7 @@ bool is_set_for_each_job(std::string_view name) {
   constexpr std::string_view globs =
       "SLURM_* SLURMD_* GPL_* TMPDIR HOSTNAME CUDA_VISIBLE_DEVICES HIP_VISIBLE_DEVICES "
       "ROCR_VISIBLE_DEVICES NVIDIA_VISIBLE_DEVICES CUDA_DEVICE_ORDER GPU_DEVICE_ORDINAL "
+      "DRI_PRIME MESA_VK_DEVICE_SELECT_FORCE_DEFAULT_DEVICE "
       "ZE_AFFINITY_MASK ZE_FLAT_DEVICE_HIERARCHY ONEAPI_DEVICE_SELECTOR";
   return name != "GPL_PEERS" && std::ranges::any_of(split(globs, ' '), [&](std::string_view glob) {
            return probe::matches(glob, name);
