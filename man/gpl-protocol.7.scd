@@ -781,7 +781,7 @@ free bytes@5)
 	Names the task's last attempt and the peer that ran it. All its output has been
 	sent. _Made nothing_ means that the task is known to have no output files.
 
-*8 job ended* (job, failed task?, outcome)
+*8 job ended* (job, failed task?, outcome, warning@5)
 	Names the lowest-numbered failed task and its outcome. If no task failed,
 	_outcome_ is that of the last task. This is the final response to follow.
 
@@ -1729,7 +1729,7 @@ time limit?, priority, nodes, is array, task limit?, wait, tasks..., details?)
 *results* (files..., kept until?, lacking, missing...@3, has more@3)
 	As in the response of this name.
 
-*tasks end* (tasks, outcome, outlived lease, refusal, began, results@3)
+*tasks end* (tasks, outcome, outlived lease, refusal, began, results@3, program build@5)
 	Tasks of one assignment that ended in the same way. Refusals: none, cannot, not
 	now, given back. Refused tasks never started, and may run on another peer.
 	_Results_ is set only for jobs that were submitted at level 3 or later.
@@ -1787,7 +1787,7 @@ line use@5, continues@5)
 secrets..., time limit?, calls?, terminal?, data..., inputs...@3, umask?@3,
 batch?@3, has long command@3, skips empty lines@3, port?@3, call format@3, stop?@4,
 sealed@4, is session@4, worker data...?@4, python path?@4, has newer calls@4, layout?@5,
-omits project files@5)
+omits project files@5, needs...@5)
 	Staging: copy, none. Call format: plain, packed, actor, streamed (level 4); see *FUNCTIONS*.
 	_Secrets_ are names only. _Folder_ is the submitter's
 	directory, in which the job runs if it is not staged. _Umask_ is the submitter's,
@@ -2077,7 +2077,7 @@ is ephemeral@3)
 	_Signal_ is as in timed out. _Requeue_ is the attempt's own request: none, requeue, or
 	requeue and hold.
 
-*failed to start* (errno, exit, message, needs build@4)
+*failed to start* (errno, exit, message, needs build@4, lacks program@5)
 	_Errno_ is 0 if the cause was not a system error.
 
 *lost* (why, is gone@3)
@@ -2337,7 +2337,7 @@ warnings..., architectures...@3)
 
 *probe problem* (source, exit?, message)
 
-*attempt order* (attempt, job, allocation, description, try number, slot@4)
+*attempt order* (attempt, job, allocation, description, try number, slot@4, may decline@5)
 	The launch specification: everything needed to run the attempt.
 
 *allocation* (cpus, memory, devices..., environment, unified bytes@4, is last resort@4,
@@ -2362,7 +2362,7 @@ borrows cpus@4)
 *renew* (asker, asked at, feature level@3)
 	The link message of the same name.
 
-*ended attempt* (attempt, started at?, outcome, at, outlived lease)
+*ended attempt* (attempt, started at?, outcome, at, outlived lease, program build@5)
 
 *known peer* (peer, name, addresses...)
 	_Addresses_ are in order of preference, in the syntax of *--peers*:

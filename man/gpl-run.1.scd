@@ -358,6 +358,11 @@ start with ../ or be absolute paths inside the project.
 	machine is left. If that fails too, the job's waiting tasks end with exit code 125.
 	With *--allow-pending*, they wait for a new machine or a pool's worker instead.
 
+*--needs* _PROGRAM_
+	Run on a machine that has _PROGRAM_, by its name on the job's PATH or by its absolute path.
+	May be repeated, for at most 32 programs of 1,023 bytes. Cannot be used with *--image*.
+	See PROGRAMS.
+
 *--checkpoint* _DIR_
 	Preserve the job's directory _DIR_ across attempts and machines. Needs a cluster.
 	_DIR_ may be a dot or a glob, for the matching files that the job has changed.
@@ -763,6 +768,18 @@ NVIDIA architectures
 
 AMD architectures
 	The rocBLAS files that a torch wheel bundles.
+
+# PROGRAMS
+
+A machine declines a task if it lacks _COMMAND_ or a program of *--needs*, the interpreter of
+such a script, or a library that the Linux loader requires. The task then waits for another
+machine, and uses no retry. If every reachable machine that fits declines, the job ends with
+exit code 127. The test happens when a task starts, so *--explain* ignores it.
+Only *--needs* counts for batch scripts, functions, sessions, jobs with *--nodes*, and a
+_COMMAND_ that is a placeholder.
+
+*gpl run* and *gpl wait* warn if the tasks of an array ran different builds of these programs.
+Scripts, shells and libraries are not compared.
 
 # PYTHON
 

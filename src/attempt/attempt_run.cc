@@ -377,6 +377,7 @@ Status AttemptRun::prepare_command() {
     if (cache_) container_->share_directory(cache_->path());
     container_->wrap(command.value(), terminal.has_value());
   }
+  program_ = command.value().argv.front();
   if (terminal) give_terminal(*terminal, command.value().argv);
   // With devices, `check_cards` may have the command built again, which needs the secrets.
   if (order_.allocation.devices.empty())
@@ -454,6 +455,8 @@ Status AttemptRun::start_by(const std::function<Status(const Launch&)>& start,
   launch.checks_folder = order_.description.spec.staging == StagingMode::none;
   for (const WorkerData& data : worker_data_of(order_.description.spec))
     launch.required_paths.push_back(data.path);
+  launch.required_programs = *order_.description.spec.needs;
+  if (*order_.may_decline) launch.required_programs.push_back(program_);
   launch.requeue_path = requeue_path_of(order_, site_, temp_folder_);
   if (const BatchScript* batch = order_.description.spec.batch->get())
     launch.shared_directory = *batch->shared_directory;
@@ -487,46 +490,47 @@ void AttemptRun::leave_link() {
 
 void AttemptRun::take_event(Moment now, const RunnerEvent& event) {
   std::visit(
-      Overloaded{[&](const Started& started) {
-                   pid_ = started.pid;
-                   started_ = now;
-                   note_project_path(started.has_project_mount);
-                   limit_to(order_.description.spec.time_limit);
-                 },
-                 [&](const SpawnFailed& failed) {
-                   outcome_ = start_failure(failed);
-                   phase_ = Phase::closing;
-                 },
-                 [&](const FirstProcessEnded& ended) {
-                   usage_ = ended;
-                   stop_->note_exit(now, exit_status(outcome_of(ended.wait_status)));
-                   outcome_ = settled(outcome_of(ended.wait_status));
-                 },
-                 [&](const LimitExceeded& exceeded) {
-                   limit_notices_.push_back(format_limit_notice(exceeded, limits_.is_enforced));
-                   if (limits_.is_enforced) exceeded_ = exceeded;
-                 },
-                 [&](RequeueRequest request) { requeue(now, request); },
-                 [&](const LeaseExpired&) {
-                   decided_ = decided_.value_or(
-                       Lost{"its keeper did not renew its lease in time, so its guard stopped it"});
-                   stop_->note_stopping(now);
-                   ending_ = has_lease_expired_ = true;
-                 },
-                 [&](const AllGone& gone) {
-                   kill_notice_ = gone.kill_notice;
-                   none_is_left(gone.survivors,
-                                "its main process disappeared without an exit status");
-                 },
-                 [&](const GuardLost& lost) {
-                   // It ended, or was ended, before it came to the next one.
-                   if (has_followed_ && pid_ == 0 && !folder_.read_trace().started_at)
-                     return begin_anew();
-                   if (!ended() || stop_->is_stopping()) stop_->note_exit(now, 128 + SIGKILL);
-                   if (project_.when != ProjectMount::When::never)
-                     remove_mount_points_later(site_.family, project_.target);
-                   none_is_left(lost.survivors, "its guard process was killed");
-                 }},
+      Overloaded{
+          [&](const Started& started) {
+            pid_ = started.pid;
+            if (*order_.may_decline && std::holds_alternative<Array>(order_.description.shape))
+              program_build_ = started.program_build;
+            started_ = now;
+            note_project_path(started.has_project_mount);
+            limit_to(order_.description.spec.time_limit);
+          },
+          [&](const SpawnFailed& failed) {
+            outcome_ = start_failure(failed);
+            phase_ = Phase::closing;
+          },
+          [&](const FirstProcessEnded& ended) {
+            usage_ = ended;
+            stop_->note_exit(now, exit_status(outcome_of(ended.wait_status)));
+            outcome_ = settled(outcome_of(ended.wait_status));
+          },
+          [&](const LimitExceeded& exceeded) {
+            limit_notices_.push_back(format_limit_notice(exceeded, limits_.is_enforced));
+            if (limits_.is_enforced) exceeded_ = exceeded;
+          },
+          [&](RequeueRequest request) { requeue(now, request); },
+          [&](const LeaseExpired&) {
+            decided_ = decided_.value_or(
+                Lost{"its keeper did not renew its lease in time, so its guard stopped it"});
+            stop_->note_stopping(now);
+            ending_ = has_lease_expired_ = true;
+          },
+          [&](const AllGone& gone) {
+            kill_notice_ = gone.kill_notice;
+            none_is_left(gone.survivors, "its main process disappeared without an exit status");
+          },
+          [&](const GuardLost& lost) {
+            // It ended, or was ended, before it came to the next one.
+            if (has_followed_ && pid_ == 0 && !folder_.read_trace().started_at) return begin_anew();
+            if (!ended() || stop_->is_stopping()) stop_->note_exit(now, 128 + SIGKILL);
+            if (project_.when != ProjectMount::When::never)
+              remove_mount_points_later(site_.family, project_.target);
+            none_is_left(lost.survivors, "its guard process was killed");
+          }},
       event);
 }
 
@@ -567,6 +571,13 @@ Outcome AttemptRun::start_failure(const SpawnFailed& failed) const {
     return FailedToStart{EBUSY, 125,
                          "its lease ended while it waited for a mount on " + site_.offer.name};
   if (failure.exit_status == ended_before_start) return decided_.value_or(Cancelled{});
+  if (failure.exit_status == unusable_program)
+    return FailedToStart{ENOENT, 127,
+                         printable(failed.lack) + " on " + site_.offer.name +
+                             (*order_.allocation.is_last_resort
+                                  ? ". No other machine that could run the job has its programs"
+                                  : ""),
+                         false, true};
   static_assert(WorkerData::max_count <= 8 * sizeof failed.unreadable_paths);
   const std::span<const WorkerData> data = worker_data_of(order_.description.spec);
   std::vector<std::string> paths;

@@ -37,6 +37,7 @@
 #include "gpl/posix/spawn.h"
 #include "gpl/posix/this_process.h"
 #include "gpl/probe/directory_identity.h"
+#include "gpl/probe/program_check.h"
 #include "gpl/slurm/syntax/signal_request.h"
 
 namespace gpl::attempt {
@@ -159,6 +160,7 @@ class GuardProcess {
         report.failure = {error, unmounted_project};
       report.has_project_mount = project_->is_mounted();
     }
+    if (report.failure.errno_value == 0) check_programs(report);
     posix::Program program;
     if (report.failure.errno_value == 0) {
       program = posix::find_program(launch_.command);
@@ -186,6 +188,17 @@ class GuardProcess {
     tell_at_ms_ = guard_now_ms() + tell_started_after_ms;
     if (first_ < 0) leave();
     schedule_scan();
+  }
+
+  void check_programs(GuardReport& report) {
+    for (const std::string& name : launch_.required_programs) {
+      const probe::ProgramCheck::Finding found = programs_.check(launch_.command, name);
+      report.program_build += found.build;
+      if (found.lack.empty()) continue;
+      report.failure = {ENOENT, unusable_program};
+      joined({name, found.lack}, " ").copy(report.text.data(), report.text.size() - 1);
+      return;
+    }
   }
 
   /// The next keeper may have reported the attempt as lost, so it must not start any more.
@@ -499,7 +512,7 @@ class GuardProcess {
   GuardReport all_gone_report() const {
     GuardReport report;
     report.kind = GuardReport::Kind::all_gone;
-    kill_notice_.copy(report.kill_notice.data(), report.kill_notice.size() - 1);
+    kill_notice_.copy(report.text.data(), report.text.size() - 1);
     return report;
   }
 
@@ -627,6 +640,7 @@ class GuardProcess {
   }
 
   Launch launch_;
+  probe::ProgramCheck programs_;
   posix::Fd link_;
   const bool stays_;
   const mode_t own_umask_ = ::umask(0);  ///< each start sets the umask; the guard creates no files

@@ -31,6 +31,8 @@ constexpr int unshared_directory = 120;
 constexpr int unwritable_output = 119;
 /// Likewise: Launch::project cannot be mounted.
 constexpr int unmounted_project = 118;
+/// Likewise: an entry of Launch::required_programs could not start.
+constexpr int unusable_program = 117;
 
 /// What the guard is told, one packet each.
 struct GuardOrder {
@@ -78,13 +80,14 @@ struct GuardReport {
   std::int32_t pid = 0;
   posix::SpawnFailure failure;
   std::uint32_t unreadable_paths = 0;  ///< see SpawnFailed
+  std::uint32_t program_build = 0;     ///< see Started
   std::int32_t survivors = 0;
   bool ends = false;  ///< with this: it takes no other command
   bool has_project_mount = false;
   FirstProcessEnded ended;
   LimitExceeded exceeded;
   RequeueRequest requeue = RequeueRequest::none;
-  std::array<char, 512> kill_notice = {};  ///< see AllGone; ends with a NUL byte
+  std::array<char, 512> text = {};  ///< see AllGone and SpawnFailed; ends with a NUL byte
 };
 constexpr std::size_t most_reports_together = 8;
 static_assert(std::is_trivially_copyable_v<GuardOrder>);

@@ -268,11 +268,11 @@ void GuardRunner::take(const GuardReport& report, std::vector<RunnerEvent>& even
   switch (report.kind) {
     case GuardReport::Kind::started:
       first_process_ = report.pid;
-      events.push_back(Started{report.pid, report.has_project_mount});
+      events.push_back(Started{report.pid, report.has_project_mount, report.program_build});
       break;
     case GuardReport::Kind::failed_to_start:
       settle(false);
-      events.push_back(SpawnFailed{report.failure, report.unreadable_paths});
+      events.push_back(SpawnFailed{report.failure, report.unreadable_paths, report.text.data()});
       break;
     case GuardReport::Kind::first_process_ended:
       first_process_ = 0;  // Its ID may be reused from now on.
@@ -290,7 +290,7 @@ void GuardRunner::take(const GuardReport& report, std::vector<RunnerEvent>& even
     case GuardReport::Kind::all_gone:
       if (report.survivors > 0) family_.let_stay(link_->guard);  // it goes on trying
       settle(report.survivors == 0 && !report.ends);
-      events.push_back(AllGone{report.survivors, report.kill_notice.data()});
+      events.push_back(AllGone{report.survivors, report.text.data()});
       break;
     case GuardReport::Kind::returned:
       link_->returned = report.attempt;

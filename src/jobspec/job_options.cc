@@ -588,6 +588,14 @@ constexpr JobOption declared_options[] = {
        Boxed<std::vector<WorkerData>>& data = *to.job.spec.worker_data;
        return append<WorkerData>(parse_worker_data(text), data ? *data : data.emplace());
      }},
+    {{"needs", Kind::list, "PROGRAM", files_group,
+      "run on a machine that has PROGRAM, which the job's script calls (repeatable)"},
+     Type::text,
+     everywhere,
+     Requires::nothing,
+     [](Text text, JobRequest& to) {
+       return append<std::string>(std::string(text), *to.job.spec.needs);
+     }},
     {{"checkpoint", Kind::value, "DIR", files_group,
       "back up the job's directory DIR to a second machine, and restore it when the job is "
       "retried or restarted. With . or a glob, back up the matching files that the job has "

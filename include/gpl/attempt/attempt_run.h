@@ -182,6 +182,7 @@ class AttemptRun {
   const std::string& obstacle() const { return obstacle_; }
   /// Of the first process; 0 when there is none yet.
   std::int32_t pid() const { return pid_; }
+  std::uint32_t program_build() const { return program_build_; }  ///< see EndedAttempt
   /// Its time limit is over, and ends it.
   bool timed_out() const { return decided_ && std::holds_alternative<TimedOut>(*decided_); }
   /// The first process has ended, or never will begin.
@@ -278,6 +279,7 @@ class AttemptRun {
   std::unique_ptr<AttemptMounts> mounts_;
   std::unique_ptr<AttemptStop> stop_;
   std::unique_ptr<ContainerLaunch> container_;
+  std::string program_;  ///< the first word of the command, without the wrapper of a terminal
   std::shared_ptr<JobCache> cache_;
   std::string temp_folder_;
   bool has_temp_folder_ = false;
@@ -298,6 +300,7 @@ class AttemptRun {
   Duration grace_;                   ///< for one that is to be ended when it begins
   std::shared_ptr<LinkWatch> link_;  ///< the guard's, while it has something to say
   std::int32_t pid_ = 0;
+  std::uint32_t program_build_ = 0;
   std::uint16_t port_ = 0;
   bool awaits_port_ = false;
   bool ending_ = false;

@@ -61,7 +61,8 @@ struct Launch {
   // The guard does the following, because a job's paths may be on a mount that hangs.
   bool checks_folder = false;             ///< that the command's working folder is a directory
   std::vector<std::string> outputs = {};  ///< for remove_dangling_output_links
-  std::vector<std::string> required_paths = {};  ///< which must be readable
+  std::vector<std::string> required_paths = {};     ///< which must be readable
+  std::vector<std::string> required_programs = {};  ///< which must pass a probe::ProgramCheck
   // For a command with an account:
   std::shared_ptr<JobNamespace> space = {};  ///< in which the guard runs
   std::vector<posix::JobMount> mounts = {};  ///< that the attempt has there, `work` first
@@ -78,10 +79,12 @@ struct Launch {
 struct Started {
   pid_t pid = 0;
   bool has_project_mount = false;
+  std::uint32_t program_build = 0;  ///< of Launch::required_programs
 };
 struct SpawnFailed {
   posix::SpawnFailure failure;
   std::uint32_t unreadable_paths = 0;  ///< one bit for each entry of Launch::required_paths
+  std::string lack = {};               ///< what is wrong with one of Launch::required_programs
 };
 /// The command's first process has ended; others of the attempt may still run.
 struct FirstProcessEnded {

@@ -51,6 +51,8 @@ struct FailedToStart {
   std::string message;  ///< for a person
   /// The worker lacks the job's locked environment. The task waits for a build, and has not failed.
   Hint<4, bool> needs_build = {};
+  /// The worker lacks a program that the task needs. Another worker may have it.
+  Hint<5, bool> lacks_program = {};
   friend bool operator==(const FailedToStart&, const FailedToStart&) = default;
 };
 /// What became of the command is not known.
@@ -70,6 +72,10 @@ Cancelled cancelled_by(const Outcome& outcome);
 inline RequeueRequest requeue_request_of(const Outcome& outcome) {
   const auto* stopped = std::get_if<Cancelled>(&outcome);
   return stopped != nullptr ? *stopped->requeue : RequeueRequest::none;
+}
+inline bool lacks_program(const Outcome& outcome) {
+  const auto* failed = std::get_if<FailedToStart>(&outcome);
+  return failed != nullptr && *failed->lacks_program;
 }
 inline bool requests_requeue(const Outcome& outcome) {
   return requeue_request_of(outcome) != RequeueRequest::none;
@@ -176,6 +182,7 @@ struct EndedAttempt {
   /// It may have run after its lease was over: the keeper was stopped, or the kernel could not
   /// kill.
   bool outlived_lease = false;
+  Hint<5, std::uint32_t> program_build = {};  ///< of an array's task: see probe::ProgramCheck
   friend bool operator==(const EndedAttempt&, const EndedAttempt&) = default;
 };
 
@@ -238,6 +245,7 @@ struct TasksEnd {
   Refusal refusal = Refusal::none;
   bool began = false;                 ///< needed only where the outcome does not tell
   Hint<3, TaskResults> results = {};  ///< only for jobs that were submitted at level 3 or later
+  Hint<5, std::uint32_t> program_build = {};  ///< as in EndedAttempt
   friend bool operator==(const TasksEnd&, const TasksEnd&) = default;
 };
 /// An attempt that was given up with its outcome unknown: what it still says is refused. Kept for a

@@ -165,6 +165,8 @@ struct JobRecord {
   /// The tasks of a gang array of which any node is assigned. Their earlier attempts are counted
   /// in RetriedTasks, not in GangTry.
   Hint<5, std::map<TaskId, GangTry>> task_gangs = {};
+  /// The first two values of TasksEnd::program_build, each with the name of its first worker.
+  Hint<5, std::map<std::uint32_t, std::string>> program_builds = {};
 
   /// The cluster's level when the job was submitted. A rule that is introduced at a later level
   /// does not apply to this job.

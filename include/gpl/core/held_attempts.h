@@ -21,6 +21,8 @@ struct AttemptOrder {
   JobDescription description;
   std::uint32_t try_number = 1;   ///< at its task
   Since<4, AttemptId> slot = {};  ///< as in PlacedTasks
+  /// The attempt is refused if its command could not start here, because other workers are left.
+  Hint<5, bool> may_decline = {};
   friend bool operator==(const AttemptOrder&, const AttemptOrder&) = default;
 };
 

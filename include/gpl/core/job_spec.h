@@ -210,7 +210,8 @@ struct JobSpec {  // NOLINT(clang-analyzer-optin.performance.Padding): the order
   Since<4, bool> has_newer_calls = {};
   /// Without one, the copy is the submitted directory alone. Requires StagingMode::copy.
   Since<5, Boxed<JobLayout>> layout = {};
-  Hint<5, bool> omits_project_files = {};  ///< --no-project-files, for a later selection
+  Hint<5, bool> omits_project_files = {};         ///< --no-project-files, for a later selection
+  Since<5, std::vector<std::string>> needs = {};  ///< names on the job's PATH, or absolute paths
   friend bool operator==(const JobSpec&, const JobSpec&) = default;
 };
 

@@ -113,6 +113,7 @@ struct JobEnded {
   JobId job;
   std::optional<TaskId> failed_task;  ///< of lowest number
   Outcome outcome;                    ///< its, or that of the last one
+  Hint<5, std::string> warning = {};  ///< about the job as a whole
 };
 struct ExecEnded {
   Outcome outcome;

@@ -296,6 +296,7 @@ KeeperJournal::Exit KeptEnds::exit_of(JobId job, EndedAttempt ended) {
   exit.task = exit.ended.fence.task;
   exit.job = job;
   if (KeptAttempt* run = find(exit.ended.fence)) {
+    exit.ended.program_build = run->program_build();
     const bool has_tree = !run->order().description.tree.empty();
     const bool is_as_new = has_tree ? keeper_.copies.pass_on(keeper_.beginning.loop->now(), *run)
                                     : run->folder().has_untouched_work();

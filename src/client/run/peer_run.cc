@@ -395,6 +395,7 @@ void Attendance::told(wire::Answer&& answer) {
   } else if (auto* ended = std::get_if<wire::JobEnded>(&answer)) {
     ended_ = std::move(*ended);
     output_.finish();
+    if (!ended_->warning->empty()) voice_.complain("warning: " + printable(*ended_->warning));
     // What it wrote is all here: a connection that is lost from now on does not matter.
     question_.forget();
   } else if (const auto* refused = std::get_if<wire::Refused>(&answer)) {

@@ -114,6 +114,8 @@ Result<std::vector<EndedChoice>> wait_for(Session& session, const std::vector<Ch
       if (const auto* no = std::get_if<wire::Refused>(&answer)) refused = refusal(*no);
       const auto* ended = std::get_if<wire::JobEnded>(&answer);
       if (ended == nullptr) return;
+      if (!ended->warning->empty() && some.contains(ended->job))
+        Voice(false).complain("warning: " + printable(*ended->warning));
       for (; auto one = some.extract(ended->job); --left) one.mapped()->outcome = ended->outcome;
     };
     if (!some.empty()) questions.push_back(session.ask(rest(), told, rest));

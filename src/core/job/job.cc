@@ -85,6 +85,8 @@ Status validate(const JobDescription& job) {
   Status requirement = validate(job.requirement);
   if (!requirement.ok()) return requirement;
   if (Status permitted = check_kind(kind_of(job)); !permitted.ok()) return permitted;
+  if (*job.requirement.image && !job.spec.needs->empty())
+    return invalid_job("needs: a job with --image has only the programs of its image");
   if (job.requirement.python && job.requirement.python->travels &&
       tree_of(job, DataSet::Kind::python).empty())
     return invalid_job(

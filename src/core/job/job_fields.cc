@@ -71,7 +71,8 @@ using SpecFields = FieldTable<
     Field<&JobSpec::python_path, interpreter, session, rerun>,
     Field<&JobSpec::has_newer_calls, rerun>,
     Field<&JobSpec::layout, history, interpreter, notification, build, session, rerun>,
-    Field<&JobSpec::omits_project_files, session, rerun>>;
+    Field<&JobSpec::omits_project_files, session, rerun>,
+    Field<&JobSpec::needs, interpreter, session, rerun>>;
 
 using RequirementFields = FieldTable<
     Field<&Requirement::gpus, session, rerun_merged>,

@@ -93,6 +93,18 @@ Status validate_inputs(const JobSpec& spec) {
   return success();
 }
 
+Status validate_needs(const JobSpec& spec) {
+  constexpr std::size_t max_programs = 32;
+  if (spec.needs->size() > max_programs)
+    return invalid_job("needs: more than " + counted(max_programs, "program"));
+  for (const std::string& name : *spec.needs)
+    if (name.empty() || name.size() > WorkerData::max_path_bytes || holds_nul(name) ||
+        (!name.starts_with('/') && name.find('/') != std::string::npos))
+      return invalid_job("needs: expected a program's name or absolute path of at most " +
+                         counted(WorkerData::max_path_bytes, "byte") + ", not " + in_quotes(name));
+  return success();
+}
+
 Status validate_worker_data(const JobSpec& spec) {
   if (worker_data_of(spec).size() > WorkerData::max_count)
     return invalid_job("worker data: more than " + std::to_string(WorkerData::max_count) +
@@ -210,11 +222,17 @@ bool lies_in_a_folder(std::string_view name) {
 }
 
 Status validate(const JobSpec& spec) {
-  const Status checks[] = {validate_command(spec.command), validate_name(spec.name),
-                           validate_env(spec.env),         validate_stage(spec),
-                           validate_outputs(spec.outputs), validate_inputs(spec),
-                           validate_batch(spec),           validate_stop(spec),
-                           validate_worker_data(spec),     validate_layout(spec)};
+  const Status checks[] = {validate_command(spec.command),
+                           validate_name(spec.name),
+                           validate_env(spec.env),
+                           validate_stage(spec),
+                           validate_outputs(spec.outputs),
+                           validate_inputs(spec),
+                           validate_batch(spec),
+                           validate_stop(spec),
+                           validate_worker_data(spec),
+                           validate_layout(spec),
+                           validate_needs(spec)};
   for (const Status& check : checks) {
     if (!check.ok()) return check;
   }

@@ -77,7 +77,15 @@ bool may_find_data_elsewhere(const ClusterState& state, const JobRecord& job, In
 }
 
 bool is_last_resort(const ClusterState& state, const JobRecord& job, PeerId peer, Instant now) {
-  return has_refused_permanently(job, peer) && possible_data_holders(state, job, now).empty();
+  // A job returns to a peer without its program also if a quota keeps it from the others.
+  return has_refused_permanently(job, peer) &&
+         (!missing_program(job).empty() || possible_data_holders(state, job, now).empty());
+}
+
+std::string missing_program(const JobRecord& job) {
+  for (const RefusedBy& each : job.refused_by)
+    if (!each.until && !each.cause->empty()) return *each.cause;
+  return "";
 }
 
 }  // namespace gpl

@@ -23,4 +23,7 @@ bool may_find_data_elsewhere(const ClusterState& state, const JobRecord& job, In
 /// Whether an assignment to `peer` ends the search, whatever the reason for the refusals was.
 bool is_last_resort(const ClusterState& state, const JobRecord& job, PeerId peer, Instant now);
 
+/// The message of a peer that lacks one of the job's programs, or "".
+std::string missing_program(const JobRecord& job);
+
 }  // namespace gpl

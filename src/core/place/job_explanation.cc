@@ -175,8 +175,10 @@ std::string refusal_headline(const ClusterState& state, const JobRecord& job, In
          format_short(milliseconds(soonest.count_ms + 999));
 }
 
-/// Names the peers that lack the job's --worker-data; "" if there are none.
+/// Names the peers that lack the job's program or --worker-data; "" if there are none.
 std::string data_headline(const ClusterState& state, const JobRecord& job, Instant now) {
+  if (const std::string lack = missing_program(job); !lack.empty())
+    return "waiting for another machine: " + lack;
   const std::string lacking = peers_without_data(state, job);
   if (lacking.empty()) return "";
   std::vector<std::string> others;

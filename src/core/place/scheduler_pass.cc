@@ -152,9 +152,11 @@ PassAtWork::Look PassAtWork::place_from(const JobRecord& job, Remaining& remaini
   ++looked_;
   const auto room = find_room(wish, job);
   if (!room && place_on_trial(job, steering, remaining)) return Look::placed;
-  // Machines that lack a shared directory are common, and must not cost the job its reservation.
+  // Machines that lack a shared directory or a program are common, and must not cost the job its
+  // reservation.
   if (!room)
-    return (job.refused_by.empty() || needs_shared_directory(job.description->spec)) &&
+    return (job.refused_by.empty() || needs_shared_directory(job.description->spec) ||
+            !missing_program(job).empty()) &&
                    running_build(*state_, job) == nullptr
                ? Look::stuck
                : Look::refused;

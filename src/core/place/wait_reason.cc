@@ -186,6 +186,9 @@ Wait why_it_waits(const ClusterState& state, JobId id, Instant now) {
   if (const std::string lacking = peers_without_data(state, job);
       wait.reason == JobReason::resources && !lacking.empty())
     wait.text = "waiting for a peer with its data, which is not on " + lacking;
+  if (const std::string lack = missing_program(job);
+      wait.reason == JobReason::resources && !lack.empty())
+    wait.text = "waiting for another machine: " + lack;
   const auto refusal = std::ranges::find_if(job.refused_by, [&](const RefusedBy& each) {
     return each.until && !is_due(*each.until, now) && !each.cause->empty();
   });

@@ -292,12 +292,13 @@ void StateChange::queue_preempted(const Part& part, bool has_started) {
 
 namespace {
 
+constexpr std::size_t max_cause_bytes = 200;
+
 /// The record of a peer that cannot start the job's tasks right now. The pause starts at a second
 /// and doubles, so that a brief shortage costs little and a full disk is not probed constantly.
 RefusedBy paused_by(const JobRecord& job, PeerId peer, const Outcome& outcome, Instant now) {
   constexpr Duration longest = seconds(30);
   constexpr std::uint32_t max_doublings = 5;
-  constexpr std::size_t max_cause_bytes = 200;
   if (job.feature_level() < decltype(RefusedBy::repeats)::added_in) return {peer, now + longest};
   RefusedBy refusal{peer, {}};
   const auto earlier = std::ranges::find(job.refused_by, peer, &RefusedBy::peer);
@@ -339,7 +340,8 @@ bool StateChange::may_begin_elsewhere(const Part& part, const TasksEnd& end) {
       *state_.jobs.find(id)->description->requirement.exclude;
   // Only the scheduler knows whether another peer could run a job that is looking for its data.
   if (*placed.allocation.is_last_resort && !is_for_now) return false;
-  bool another = is_for_now || needs_files_on_worker(state_.jobs.find(id)->description->spec);
+  bool another = is_for_now || lacks_program(end.outcome) ||
+                 needs_files_on_worker(state_.jobs.find(id)->description->spec);
   for (const PeerRecord* peer = state_.peers.first(); peer != nullptr && !is_bound && !another;
        peer = state_.peers.after(peer->id))
     another = peer->id != refuses && !peer->down_at && peer->offer.closed.empty() &&
@@ -351,6 +353,9 @@ bool StateChange::may_begin_elsewhere(const Part& part, const TasksEnd& end) {
   if (!another) return false;
   refused_by.push_back(is_for_now ? paused_by(*state_.jobs.find(id), refuses, end.outcome, at_)
                                   : RefusedBy{refuses, std::nullopt});
+  if (lacks_program(end.outcome))
+    refused_by.back().cause =
+        std::get<FailedToStart>(end.outcome).message.substr(0, max_cause_bytes);
   std::sort(refused_by.begin(), refused_by.end(),
             [](const RefusedBy& a, const RefusedBy& b) { return a.peer < b.peer; });
   write_job(id).refused_by = std::move(refused_by);
@@ -399,6 +404,10 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
   if (is_build(*state_.jobs.find(placed.job)->description)) return this->end(part, end.outcome);
   const bool awaits_build = update_builds(state_, *this, placed, end, at_);
   record_result(state_, placed, part.tasks, end, at_);
+  if (const auto& builds = *state_.jobs.find(placed.job)->program_builds;
+      *end.program_build != 0 && builds.size() < 2 && !builds.contains(*end.program_build))
+    state_.jobs.write(placed.job)
+        .program_builds->emplace(*end.program_build, state_.peers.find(placed.peer)->offer.name);
   const std::optional<Outcome> idle_outcome = idle_outcome_of(placed, end.outcome);
   const bool is_node = is_gang(*state_.jobs.find(placed.job)->description);
   if (requeue_request_of(end.outcome) == RequeueRequest::requeue_and_hold &&
@@ -431,7 +440,7 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
   const bool lacks_data =
       *placed.allocation.is_last_resort && end.refusal == TasksEnd::Refusal::cannot &&
       (*description.spec.worker_data || description.spec.staging == StagingMode::none ||
-       *description.requirement.locked);
+       *description.requirement.locked || lacks_program(end.outcome));
   std::vector<TaskRange> others{part.tasks};
   for (const TaskRange& range : common_tasks(*placed.requeued, part.tasks)) {
     take_tasks(placed.cancelled, range);

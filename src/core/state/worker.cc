@@ -39,6 +39,7 @@ TasksEnd::Refusal refusal_of(const EndedAttempt& ended) {
   // Whether a person has cancelled it, the state knows.
   if (std::holds_alternative<Cancelled>(ended.outcome) && !ended.started_at)
     return TasksEnd::Refusal::given_back;
+  if (lacks_program(ended.outcome)) return TasksEnd::Refusal::cannot;
   const auto* failed = std::get_if<FailedToStart>(&ended.outcome);
   if (failed == nullptr || ended.started_at || failed->exit != 125) return TasksEnd::Refusal::none;
   return failed->errno_value != 0 ? TasksEnd::Refusal::not_now : TasksEnd::Refusal::cannot;
@@ -310,7 +311,8 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
                    ended->outlived_lease,
                    known->second.fails_everywhere ? TasksEnd::Refusal::none : refusal_of(*ended),
                    ended->started_at.has_value(),
-                   reports_results ? known->second.results : TaskResults{}});
+                   reports_results ? known->second.results : TaskResults{},
+                   ended->program_build});
         else
           look_after(view, placed, known->first, known->second,
                      task == last &&
