@@ -1898,7 +1898,7 @@ gpu memory bytes?@4, is awaited?@4)
 *requirement* (gpus, kind?, gpu memory?, gpu share, gpu model, compute capability?, cpus?,
 memory?, frameworks..., environment, on, labels..., python?, data..., checks builds@3,
 platform?@3, built for?@3, image?@3, exclude...@4, avoid?@4,
-locked?@4, hosts?@4, is exclusive@4, same path@5)
+locked?@4, hosts?@4, is exclusive@4, same path@5, gpu code?@5)
 	Kinds: cuda, rocm, mps, xpu. Memory sizes are in bytes. _Built for_ is the platform of the
 	uploaded program, and applies if there is no _platform_. _Avoid_ is internal to the
 	scheduler, and a job that has it is refused.

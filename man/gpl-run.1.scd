@@ -781,6 +781,10 @@ _COMMAND_ that is a placeholder.
 *gpl run* and *gpl wait* warn if the tasks of an array ran different builds of these programs.
 Scripts, shells and libraries are not compared.
 
+If _COMMAND_ is an uploaded CUDA program, the job waits for a card and a driver that it was
+built for. If the cluster has none, *gpl* warns and uses any. The GPU code of shared libraries
+is not read. *--no-build-check* turns this off.
+
 # PYTHON
 
 A job's own Python environment is the one that is active when it is submitted. *gpl*

@@ -15,4 +15,7 @@ void detect_platform(SubmissionRequest& request);
 std::string suggest_other_python(Session& session, const SubmissionRequest& request,
                                  const Explanation& refusal);
 
+/// Sets Requirement::gpu_code for an uploaded CUDA program, or warns if no machine suits it.
+Status prefer_suitable_gpus(Session& session, SubmissionRequest& request, const Voice& voice);
+
 }  // namespace gpl::client

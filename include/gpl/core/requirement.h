@@ -121,6 +121,8 @@ struct Requirement {
   Hint<4, Boxed<HostSelection>> hosts = {};
   Since<4, bool> is_exclusive = {};  ///< it takes all CPUs of a machine that has at least `cpus`
   Since<5, bool> same_path = {};     ///< its copy is mounted at the project's own path
+  /// The GPU code in the uploaded program. The client sets it only if some machine suits it.
+  Hint<5, Boxed<FrameworkBuild>> gpu_code = {};
 
   const Platform* needed_platform() const { return *platform ? platform->get() : built_for->get(); }
   bool wants_environment() const { return !frameworks.empty() || !environment.empty(); }

@@ -11,6 +11,7 @@
 #include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/file.h"
+#include "gpl/probe/elf_file.h"
 
 namespace gpl::client {
 namespace {
@@ -169,6 +170,34 @@ void detect_platform(SubmissionRequest& request) {
                                                       typed->arch.empty() &&
                                                       typed->os == (*requirement.built_for)->os)
     typed = {};
+}
+
+Status prefer_suitable_gpus(Session& session, SubmissionRequest& request, const Voice& voice) {
+  Requirement& requirement = request.job.requirement;
+  const std::string& program = request.job.spec.command.front();
+  std::optional<FrameworkBuild> code;
+  if (*requirement.gpu_code && request.skips_directory) code = **requirement.gpu_code;
+  *requirement.gpu_code = {};
+  if (requirement.gpus == 0 || !*requirement.checks_builds || !*requirement.built_for)
+    return success();
+  if (!request.skips_directory)
+    code = probe::ElfFile(source_of_staged(request, program)).cuda_build();
+  if (!code) return success();
+  *requirement.gpu_code = *code;
+  const auto said =
+      session.ask_for<wire::Explained>(wire::AskExplanation{std::nullopt, requirement});
+  if (!said.ok()) return said.error();
+  if (for_nodes(said.value().explanation, least_peers(request.job.shape)).verdict != Verdict::never)
+    return success();
+  *requirement.gpu_code = {};
+  for (const PeerAnswer& peer : said.value().explanation.peers)
+    for (const Reason& reason : peer.fit.reasons)
+      if (reason.subject == "program") {
+        voice.say("warning: no GPU suits " + printable(program) +
+                  ", so it may fail: " + reason.text);
+        return success();
+      }
+  return success();
 }
 
 std::string suggest_other_python(Session& session, const SubmissionRequest& request,

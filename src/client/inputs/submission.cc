@@ -179,6 +179,8 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
   submission.id_ = id.value();
   if (Status placed = settle_python(session, submission.request_, voice); !placed.ok())
     return std::move(placed).error();
+  if (Status checked = prefer_suitable_gpus(session, submission.request_, voice); !checked.ok())
+    return checked.error();
   Result<artifact::Selection> selection = select_for_job(submission.request_, voice);
   if (!selection.ok()) return std::move(selection).error();
   submission.selection_ = std::move(selection).value();

@@ -98,7 +98,8 @@ using RequirementFields = FieldTable<
     Field<&Requirement::locked, build, session, rerun_merged>,
     Field<&Requirement::hosts, notification, session, rerun_merged>,
     Field<&Requirement::is_exclusive, session, rerun>,
-    Field<&Requirement::same_path, notification, session, rerun>>;
+    Field<&Requirement::same_path, notification, session, rerun>,
+    Field<&Requirement::gpu_code, session, rerun>>;
 
 using DescriptionFields = FieldTable<
     Field<&JobDescription::shape, history, rerun>,

@@ -74,6 +74,25 @@ std::optional<Reason> check_builds(const Requirement& requirement,
   return std::nullopt;
 }
 
+std::optional<Reason> check_gpu_code(const Requirement& requirement, const PeerView& peer,
+                                     const Accelerator& card) {
+  if (!*requirement.checks_builds || !*requirement.gpu_code) return std::nullopt;
+  const std::optional<BuildMismatch> mismatch =
+      card.kind == AcceleratorKind::cuda
+          ? find_mismatch("", **requirement.gpu_code, peer.host, card)
+          : BuildMismatch{BuildMismatch::Cause::driver, "CUDA", std::string(name_of(card.kind))};
+  if (!mismatch) return std::nullopt;
+  return Reason{
+      .code = mismatch->cause == BuildMismatch::Cause::driver ? ReasonCode::framework_driver
+                                                              : ReasonCode::framework_architecture,
+      .text = "the program needs " + mismatch->needs + ", but " + card.id + " has " + mismatch->has,
+      .subject = "program",
+      .asked = mismatch->needs,
+      .has = mismatch->has,
+      .remedies = {
+          {"you build the program for its GPU", "or pass --no-build-check to try anyway", 20}}};
+}
+
 std::string jetson_build_warning(const Requirement& requirement,
                                  const PythonEnvironment& environment, const HostFacts& host,
                                  const Accelerator& card) {

@@ -19,4 +19,8 @@ std::optional<Reason> check_builds(const Requirement& requirement,
                                    const PythonEnvironment& environment, const PeerView& peer,
                                    const Accelerator& card);
 
+/// The same for Requirement::gpu_code.
+std::optional<Reason> check_gpu_code(const Requirement& requirement, const PeerView& peer,
+                                     const Accelerator& card);
+
 }  // namespace gpl

@@ -116,6 +116,7 @@ std::vector<DeviceCandidate> device_candidates(const Requirement& requirement, c
     check_abilities(requirement, peer, candidate);
     if (environment != nullptr)
       candidate.mismatch = check_builds(requirement, *environment, peer, device);
+    if (!candidate.mismatch) candidate.mismatch = check_gpu_code(requirement, peer, device);
     if (candidate.mismatch) candidate.lacks.push_back(candidate.mismatch->code);
     check_holds(requirement, peer, candidate);
     check_condition(requirement, peer, candidate);
