@@ -1898,7 +1898,7 @@ gpu memory bytes?@4, is awaited?@4)
 *requirement* (gpus, kind?, gpu memory?, gpu share, gpu model, compute capability?, cpus?,
 memory?, frameworks..., environment, on, labels..., python?, data..., checks builds@3,
 platform?@3, built for?@3, image?@3, exclude...@4, avoid?@4,
-locked?@4, hosts?@4, is exclusive@4, same path@5, gpu code?@5)
+locked?@4, hosts?@4, is exclusive@4, same path@5, gpu code?@5, tools?@5)
 	Kinds: cuda, rocm, mps, xpu. Memory sizes are in bytes. _Built for_ is the platform of the
 	uploaded program, and applies if there is no _platform_. _Avoid_ is internal to the
 	scheduler, and a job that has it is refused.
@@ -1926,7 +1926,10 @@ for, serves uv@3, activation@3, os@3, has import hook@4)
 	directory.
 
 *data set* (kind, name, tree, size)
-	Kinds: folder, data, python, arguments, task files@5.
+	Kinds: folder, data, python, arguments, task files@5, tools@5.
+
+*tool environment* (root, platform, libc, activation)
+	A conda environment without Python. Its files are the data set of kind tools.
 
 *held data* (set, peer, used at, pinned)
 
@@ -2337,7 +2340,8 @@ warnings..., architectures...@3)
 
 *probe problem* (source, exit?, message)
 
-*attempt order* (attempt, job, allocation, description, try number, slot@4, may decline@5)
+*attempt order* (attempt, job, allocation, description, try number, slot@4, may decline@5,
+tools path@5)
 	The launch specification: everything needed to run the attempt.
 
 *allocation* (cpus, memory, devices..., environment, unified bytes@4, is last resort@4,

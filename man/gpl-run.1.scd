@@ -900,10 +900,16 @@ Installed extras and groups are kept, unless the project declares conflicts betw
 ## conda and pixi
 
 The worker activates a conda or pixi environment before the job starts. It sets the stored
-variables (*conda env config vars*), and runs the scripts in *etc/conda/activate.d* and
-the *activation* tables of pixi's manifest. The scripts run in bash, outside the job's
-directory, for at most 30 seconds. *--env* overrides the result, and activation cannot
+variables (*conda env config vars*), and runs the scripts in *etc/conda/activate.d*, in bash
+and outside the job's directory. The worker's *pixi shell-hook* then activates a pixi workspace in
+the job's copy. Without pixi, with *--no-stage* and for functions, gpl runs the *activation* tables
+as the submitting machine read them, and their scripts do not know their own paths. *--env* overrides the result, and activation cannot
 change which GPUs the job sees.
+
+An environment without Python is uploaded too, and follows the job's Python on PATH. gpl takes the
+one that *--environment* names, that of *pixi run*, *CONDA_PREFIX*, or the default one of the pixi
+workspace. If *--environment* names a Python environment or is *none*, there is no other. On a
+machine with another platform or an older C library, the job runs without it and gets a warning.
 
 In a transferred environment, the worker replaces the original path wherever the installer
 wrote it, in text and binary files. It misses a path that was written through a symbolic

@@ -461,6 +461,7 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
     return std::move(taken).error();
   source.inherited = found.inherited;
   source.forward = site.options.forward_env;
+  source.tools_path = *order.tools_path;
   source.of_worker = worker_variables_for(order, site);
   if (found.has_travelled)
     source.asked = variables_of_travelled(order.allocation.environment, folder);
@@ -568,6 +569,8 @@ std::vector<std::string> job_environment(const EnvironmentSource& source) {
   for (const std::string& name : source.devices.unset) variables.erase(name);
   for (const auto& [name, value] : source.devices.set) variables[name] = value;
   if (source.cpus) variables["OMP_NUM_THREADS"] = std::to_string(*source.cpus);
+  if (!source.tools_path.empty())
+    append_directories(std::exchange(variables["PATH"], source.tools_path), variables["PATH"]);
   choose_python(source, variables);
   for (const EnvironmentVariable& asked : source.asked) variables[asked.name] = asked.value;
   if (source.unbinds_mpi) {

@@ -55,6 +55,7 @@ struct EnvironmentSource {
   std::uint32_t try_number = 1;
   std::string peer;
   std::string import_hook = {};  ///< a directory that comes first on PYTHONPATH
+  std::string tools_path = {};   ///< follows `python_folder` on PATH
   bool unbinds_mpi = false;      ///< turns off the default CPU binding of Open MPI
 };
 

@@ -23,6 +23,7 @@
 #include "gpl/attempt/job_cache.h"
 #include "gpl/attempt/job_port.h"
 #include "gpl/attempt/output_links.h"
+#include "gpl/attempt/pixi_activation.h"
 #include "gpl/attempt/terminal.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/one_of.h"
@@ -443,6 +444,7 @@ Launch AttemptRun::common_launch() const {
   launch.space = mounts_->space();
   if (order_.description.spec.staging == StagingMode::copy) launch.work = mounts_->work_path();
   launch.project = project_;
+  launch.activation = late_activation(order_.description);
   return launch;
 }
 

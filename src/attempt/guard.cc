@@ -36,6 +36,7 @@
 #include "gpl/posix/signals.h"
 #include "gpl/posix/spawn.h"
 #include "gpl/posix/this_process.h"
+#include "gpl/probe/conda_environment.h"
 #include "gpl/probe/directory_identity.h"
 #include "gpl/probe/program_check.h"
 #include "gpl/slurm/syntax/signal_request.h"
@@ -160,6 +161,12 @@ class GuardProcess {
         report.failure = {error, unmounted_project};
       report.has_project_mount = project_->is_mounted();
     }
+    if (report.failure.errno_value == 0 && !launch_.activation.empty())
+      if (const Status activated = probe::activate_pixi(launch_.command, launch_.activation);
+          !activated.ok())
+        (void)posix::write_all(launch_.stdio.err,
+                               "gpl: warning: cannot fully activate the pixi environment: " +
+                                   activated.error().message + "\n");
     if (report.failure.errno_value == 0) check_programs(report);
     posix::Program program;
     if (report.failure.errno_value == 0) {

@@ -63,6 +63,7 @@ struct Launch {
   std::vector<std::string> outputs = {};  ///< for remove_dangling_output_links
   std::vector<std::string> required_paths = {};     ///< which must be readable
   std::vector<std::string> required_programs = {};  ///< which must pass a probe::ProgramCheck
+  std::vector<std::string> activation = {};         ///< for probe::activate_pixi
   // For a command with an account:
   std::shared_ptr<JobNamespace> space = {};  ///< in which the guard runs
   std::vector<posix::JobMount> mounts = {};  ///< that the attempt has there, `work` first

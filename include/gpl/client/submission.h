@@ -46,6 +46,7 @@ struct SubmissionRequest {  // NOLINT(clang-analyzer-optin.performance.Padding):
   std::string
       git_folder;  ///< where artifact::GitCopy keeps what it has made; "": the job gets none
   std::optional<probe::LocalPython> python;  ///< of job.requirement.python
+  std::optional<ToolEnvironment> tools;      ///< becomes job.requirement.tools if it is uploaded
   std::string conda_prefix;        ///< the active environment of a local run that has no `python`
   bool python_is_settled = false;  ///< job.requirement has all of it, from a job just before
   std::vector<DataWish> modules;   ///< Python modules and packages from outside `source`
@@ -119,6 +120,7 @@ class Submission {
   RequestId id_;
   artifact::Selection selection_;
   std::vector<artifact::Entry> python_files_;
+  std::vector<artifact::Entry> tool_files_;
   std::vector<std::string> task_paths_;  ///< of --each-file: stored and sorted
   std::vector<std::string> staged_;
   bool notes_told_ = false;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "gpl/core/device.h"
+#include "gpl/core/platform.h"
 #include "gpl/core/version.h"
 
 namespace gpl {
@@ -72,6 +73,18 @@ struct JobPython {
   static constexpr std::size_t max_activation_bytes = 16384;
   friend bool operator==(const JobPython&, const JobPython&) = default;
 };
+
+/// A conda or pixi environment without Python. Its files are the job's data set of kind `tools`.
+struct ToolEnvironment {
+  std::string root;  ///< on the submitter's machine
+  Platform platform;
+  std::string libc = {};        ///< as in JobPython
+  std::string activation = {};  ///< likewise
+  friend bool operator==(const ToolEnvironment&, const ToolEnvironment&) = default;
+};
+
+/// Why its programs cannot run on that machine, or "".
+std::string find_obstacle(const ToolEnvironment& tools, const HostFacts& host);
 
 /// An environment that uv or pixi builds on each worker, from a lock file among the job's files.
 struct LockedEnvironment {

@@ -23,6 +23,7 @@ struct AttemptOrder {
   Since<4, AttemptId> slot = {};  ///< as in PlacedTasks
   /// The attempt is refused if its command could not start here, because other workers are left.
   Hint<5, bool> may_decline = {};
+  Hint<5, std::string> tools_path = {};  ///< the directories that Requirement::tools adds to PATH
   friend bool operator==(const AttemptOrder&, const AttemptOrder&) = default;
 };
 

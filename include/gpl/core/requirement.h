@@ -52,6 +52,7 @@ struct DataSet {
     python = 2,      ///< JobPython
     arguments = 3,   ///< of the calls of a function
     task_files = 4,  ///< --each-file; a worker fetches only the files of its tasks
+    tools = 5,       ///< ToolEnvironment
   };
   Kind kind = Kind::data;
   std::string name;  ///< its path where it came from
@@ -62,6 +63,12 @@ struct DataSet {
 template <>
 inline constexpr AddedEnumerator<DataSet::Kind> added<DataSet::Kind::task_files> = {
     5, DataSet::Kind::data};
+template <>
+inline constexpr AddedEnumerator<DataSet::Kind> added<DataSet::Kind::tools> = {5,
+                                                                               DataSet::Kind::data};
+inline bool is_environment(const DataSet& set) {
+  return set.kind == DataSet::Kind::python || set.kind == DataSet::Kind::tools;
+}
 inline constexpr std::size_t most_data_sets = 32;  ///< of a job, and of a peer's offer
 
 /// A machine, or one of its cards, on which the last attempts of a job have failed.
@@ -123,6 +130,7 @@ struct Requirement {
   Since<5, bool> same_path = {};     ///< its copy is mounted at the project's own path
   /// The GPU code in the uploaded program. The client sets it only if some machine suits it.
   Hint<5, Boxed<FrameworkBuild>> gpu_code = {};
+  Since<5, Boxed<ToolEnvironment>> tools = {};
 
   const Platform* needed_platform() const { return *platform ? platform->get() : built_for->get(); }
   bool wants_environment() const { return !frameworks.empty() || !environment.empty(); }

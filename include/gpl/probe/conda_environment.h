@@ -5,8 +5,10 @@
 
 #include <optional>
 #include "gpl/core/confinement.h"
+#include "gpl/core/environment.h"
 #include "gpl/core/job.h"
 #include "gpl/core/result.h"
+#include "gpl/posix/spawn.h"
 
 /// Activation and relocation of conda environments. pixi and micromamba use the same layout.
 namespace gpl::probe {
@@ -26,10 +28,19 @@ Activation activate_conda(const std::string& root, const std::string& extra_scri
                           const std::vector<std::string>& forward_env = {},
                           const std::optional<JobAccount>& account = {});
 
+/// Changes the job's variables as `pixi shell-hook` says. Blocks for up to 30 seconds. The
+/// arguments are the workspace, the environment's name, a script for a machine on which pixi cannot
+/// answer, and the names of the variables that must not change.
+Status activate_pixi(posix::Command& job, const std::vector<std::string>& arguments);
+
+/// Describes the conda environment at `path`, unless it has Python or there is none.
+std::optional<ToolEnvironment> read_tool_environment(const std::string& path);
+
 /// Changes when one of the files changes that activate_conda reads directly.
 std::string activation_stamp(const std::string& root);
 
-/// Adds the variables to the job. The job's own settings and secrets take precedence.
+/// Adds the variables to the job, with CONDA_PREFIX last. The job's own follow, and take
+/// precedence.
 void add_activation(const Activation& activation, JobSpec& spec);
 
 /// Replaces `old_root` with `new_root` in the files below `folder` into which the installer wrote

@@ -8,6 +8,7 @@
 #include "client/environments/project_python.h"
 #include "client/environments/python_files.h"
 #include "client/environments/python_path_scan.h"
+#include "client/environments/tool_environment.h"
 #include "client/functions/module_files.h"
 #include "gpl/artifact/git_copy.h"
 #include "gpl/client/project_layout.h"
@@ -147,6 +148,7 @@ void choose_python(SubmissionRequest& request, bool runs_here, const Voice& voic
   Requirement& asked = request.job.requirement;
   const bool wants_check = *asked.checks_builds;
   if (overrides_gfx_target(request.job.spec)) asked.checks_builds = false;
+  choose_tools(request, runs_here, voice);
   if (asked.environment == "none" || *asked.image) return asked.environment.clear();
   if (take_lock_option(request)) return;
   const probe::EnvironmentSearch search = probe::own_environment_search();

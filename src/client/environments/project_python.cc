@@ -79,13 +79,16 @@ std::optional<probe::LocalPython> take_project_python(std::vector<std::string>& 
   return pixi ? probe::read_python(pixi->root, search) : std::nullopt;
 }
 
-void add_project_settings(JobPython& python, const probe::EnvironmentSearch& search) {
-  const std::filesystem::path root = python.environment.root;
-  python.serves_uv = root == uv_environment(search);
+std::string pixi_activation_of(const std::filesystem::path& root,
+                               const probe::EnvironmentSearch& search) {
   std::error_code none;
-  if (const auto pixi = probe::read_pixi_environment(search.folder, root.filename());
-      pixi && std::filesystem::equivalent(pixi->root, root, none))
-    python.activation = pixi->activation;
+  const auto pixi = probe::read_pixi_environment(search.folder, root.filename());
+  return pixi && std::filesystem::equivalent(pixi->root, root, none) ? pixi->activation : "";
+}
+
+void add_project_settings(JobPython& python, const probe::EnvironmentSearch& search) {
+  python.serves_uv = python.environment.root == uv_environment(search);
+  python.activation = pixi_activation_of(python.environment.root, search);
 }
 
 }  // namespace gpl::client

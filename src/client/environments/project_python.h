@@ -1,5 +1,6 @@
 #pragma once
 
+#include <filesystem>
 #include <optional>
 #include <string>
 #include <vector>
@@ -21,6 +22,10 @@ std::optional<PixiRun> read_pixi_run(const std::vector<std::string>& command);
 /// program follows it, so that the worker needs no pixi.
 std::optional<probe::LocalPython> take_project_python(std::vector<std::string>& command,
                                                       const probe::EnvironmentSearch& search);
+
+/// JobPython::activation for the environment at `root`.
+std::string pixi_activation_of(const std::filesystem::path& root,
+                               const probe::EnvironmentSearch& search);
 
 /// Fills in JobPython::serves_uv and JobPython::activation.
 void add_project_settings(JobPython& python, const probe::EnvironmentSearch& search);

@@ -228,7 +228,7 @@ class PythonFiles {
 
   Status make_movable(artifact::Entry& entry) {
     const std::string_view name = std::string_view(entry.path).substr(entry.path.rfind('/') + 1);
-    const bool is_script = entry.path.starts_with("bin/");
+    const bool is_script = entry.path.starts_with("bin/") && !python_.environment.python.empty();
     const bool may_find_sources =
         !moved_.empty() &&
         (name.ends_with(".pth") || (name.ends_with(".py") && name.find("editable") != name.npos));

@@ -13,6 +13,7 @@
 
 #include "client/environments/editable_sources.h"
 #include "client/environments/python_files.h"
+#include "client/environments/tool_environment.h"
 #include "client/inputs/layer_search.h"
 #include "client/inputs/producer.h"
 #include "client/inputs/task_files.h"
@@ -179,8 +180,11 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
   submission.id_ = id.value();
   if (Status placed = settle_python(session, submission.request_, voice); !placed.ok())
     return std::move(placed).error();
-  if (Status checked = prefer_suitable_gpus(session, submission.request_, voice); !checked.ok())
-    return checked.error();
+  Result<std::vector<artifact::Entry>> tools = settle_tools(session, submission.request_, voice);
+  if (!tools.ok()) return tools.error();
+  submission.tool_files_ = std::move(tools).value();
+  if (Status asked = prefer_suitable_gpus(session, submission.request_, voice); !asked.ok())
+    return asked.error();
   Result<artifact::Selection> selection = select_for_job(submission.request_, voice);
   if (!selection.ok()) return std::move(selection).error();
   submission.selection_ = std::move(selection).value();
@@ -428,15 +432,17 @@ Status Submission::bring_tree(Session& session, const Voice& voice) {
 Status Submission::take_trees(Session* session, const Voice& voice) {
   std::vector<DataSet>& sets = request_.job.requirement.data;
   std::erase_if(sets, [&](const DataSet& set) {
-    return set.kind != DataSet::Kind::python || !request_.python_is_settled;
+    return !is_environment(set) || !request_.python_is_settled;
   });
   std::vector<artifact::Note> notes = selection_.notes;
-  if (!python_files_.empty()) {
-    const PythonEnvironment& own = request_.python->environment;
-    const Result<Tree> tree = take_tree(session, own.root, python_files_, notes, voice, "/");
+  for (const auto* files : {&python_files_, &tool_files_}) {
+    if (files->empty()) continue;
+    const bool is_python = files == &python_files_;
+    const std::string& root = is_python ? request_.python->environment.root : request_.tools->root;
+    const Result<Tree> tree = take_tree(session, root, *files, notes, voice, "/");
     if (!tree.ok()) return tree.error();
-    sets.push_back(
-        {DataSet::Kind::python, own.root, tree.value().id, size_of(tree.value().manifest)});
+    sets.push_back({is_python ? DataSet::Kind::python : DataSet::Kind::tools, root, tree.value().id,
+                    size_of(tree.value().manifest)});
   }
   if (!selection_.entries.empty())
     if (Status taken = take_directory(session, notes, voice); !taken.ok()) return taken;

@@ -26,6 +26,7 @@
 #include "gpl/artifact/placed_entries.h"
 #include "gpl/artifact/write_gate.h"
 #include "gpl/attempt/device_ledger.h"
+#include "gpl/attempt/pixi_activation.h"
 #include "gpl/client/callers_python.h"
 #include "gpl/client/delivered_files.h"
 #include "gpl/client/left_behind.h"
@@ -163,7 +164,7 @@ void activate_python(SubmissionRequest& request, const AttemptOrder& order, cons
     root = here.environments[*fit.placement->environment].root;
   }
   const probe::Activation activation = probe::activate_conda(
-      root, requirement.python ? *requirement.python->activation : "", configuration.forward_env);
+      root, attempt::early_activation(order.description), configuration.forward_env);
   if (!activation.warning.empty()) voice.say(activation.warning);
   probe::add_activation(activation, request.job.spec);
 }
@@ -486,6 +487,10 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
     return std::move(admitted).error();
   auto cache = build_locally(request, state_folder, order, voice);
   if (!cache.ok()) return cache.error();
+  if (request.tools) {
+    order.tools_path = request.tools->root + "/bin";
+    request.conda_prefix = request.tools->root;
+  }
   activate_python(request, order, here, configuration, voice);
   Result<RunFolders> runs = RunFolders::open(state_folder);
   if (!runs.ok()) return std::move(runs).error();

@@ -99,7 +99,8 @@ using RequirementFields = FieldTable<
     Field<&Requirement::hosts, notification, session, rerun_merged>,
     Field<&Requirement::is_exclusive, session, rerun>,
     Field<&Requirement::same_path, notification, session, rerun>,
-    Field<&Requirement::gpu_code, session, rerun>>;
+    Field<&Requirement::gpu_code, session, rerun>,
+    Field<&Requirement::tools, interpreter, session, rerun_merged>>;
 
 using DescriptionFields = FieldTable<
     Field<&JobDescription::shape, history, rerun>,

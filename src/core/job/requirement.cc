@@ -310,6 +310,12 @@ static Status validate_carried(const Requirement& requirement) {
         set.size_bytes > most_bytes)
       return invalid_requirement("data: " + in_quotes(set.name) +
                                  " has an invalid content ID, name or size");
+  if (const ToolEnvironment* tools = requirement.tools->get();
+      tools != nullptr && (!tools->root.starts_with('/') || tools->root.size() > most_name_bytes ||
+                           tools->root.find('\0') != std::string::npos ||
+                           tools->activation.size() > JobPython::max_activation_bytes))
+    return invalid_requirement("environment: " + in_quotes(tools->root) +
+                               " has an invalid path, or its activation scripts are too long");
   if (!requirement.python) return success();
   const PythonEnvironment& own = requirement.python->environment;
   const bool is_path = own.root.starts_with('/') && own.root.find('\0') == std::string::npos;

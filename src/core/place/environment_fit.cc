@@ -405,6 +405,11 @@ std::vector<Reason> judge_own_python(const Requirement& requirement, const PeerV
 
 }  // namespace
 
+std::string find_obstacle(const ToolEnvironment& tools, const HostFacts& host) {
+  if (!satisfies(host, tools.platform)) return "it is built for " + to_string(tools.platform);
+  return is_older_libc(host.libc, tools.libc) ? "it needs glibc " + tools.libc : "";
+}
+
 void choose_environment(const Requirement& requirement, const PeerView& peer, Placement& placement,
                         std::vector<Reason>& reasons) {
   if (!requirement.wants_environment() && !requirement.python) return;

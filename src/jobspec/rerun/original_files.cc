@@ -101,7 +101,7 @@ void keep_original_data_sets(std::vector<DataSet>& sets, const wire::JobSummary&
       return data.source == set.name && std::ranges::count(replaced, data.name) > 0;
     });
     if (set.kind == DataSet::Kind::arguments ||
-        (set.kind != DataSet::Kind::python && !is_replaced && sets.size() < most_data_sets))
+        (!is_environment(set) && !is_replaced && sets.size() < most_data_sets))
       sets.push_back(set);
   }
 }

@@ -75,6 +75,7 @@ void merge_requirement(Requirement& needs, const Requirement& old,
   if (replaces_software(old, changes)) return;
   needs.environment = old.environment;
   needs.python = old.python;
+  needs.tools = old.tools;
   needs.locked = old.locked;
   needs.image = old.image;
 }

@@ -211,6 +211,22 @@ void JobPythons::unpack(JobId job, const JobPython& python, const ContentId& tre
       Pool::Length::lengthy);
 }
 
+void JobPythons::unpack_tools(const ToolEnvironment& tools, const ContentId& tree, Told told) {
+  JobPython as_python;
+  as_python.environment.root = tools.root;
+  if (!unpacking_tools_) unpacking_tools_.emplace(deps_.pool);
+  unpacking_tools_->ask(
+      [form = python_form(as_python, ""), tree, ends = ends_,
+       &unpacked = deps_.unpacked]() -> Result<Found> {
+        const Result<std::string> root = unpacked.unpack(*artifact::Digest::from_bytes(tree), form,
+                                                         [&] { return ends->load(); });
+        if (!root.ok()) return root.error();
+        ::chmod(root.value().c_str(), 0500);
+        return Found{root.value(), "", true};
+      },
+      std::move(told), Pool::Length::lengthy);
+}
+
 void JobPythons::tell(JobId job, const Result<Found>& found) {
   const auto search = searches_.extract(job);
   for (const Told& told : search.mapped().waiters) told(found);

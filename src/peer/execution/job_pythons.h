@@ -48,6 +48,9 @@ class JobPythons {
   /// Requires an order with a Python. The tasks of a job share the work, and are told in order,
   /// from the loop. `again`: as of JobTrees::bring.
   void find(const AttemptOrder& order, bool again, Told told);
+  /// Requires that the tree is stored. Callbacks run in the order of the calls.
+  void unpack_tools(const ToolEnvironment& tools, const ContentId& tree, Told told);
+
   using Activated = std::function<void(const probe::Activation&)>;
   /// Runs probe::activate_conda off the loop, in the order of the calls. For an environment that is
   /// not conda's, calls `activated` at once.
@@ -92,6 +95,7 @@ class JobPythons {
   /// Only the work of `activating_` uses it.
   std::shared_ptr<LastActivation> last_activation_ = std::make_shared<LastActivation>();
   std::optional<Strand> activating_;
+  std::optional<Strand> unpacking_tools_;
   std::shared_ptr<std::atomic<bool>> ends_ = std::make_shared<std::atomic<bool>>(false);
   Ticket ticket_;
 };

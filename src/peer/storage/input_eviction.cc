@@ -71,8 +71,9 @@ void InputEviction::examine_batch() {
     if (job == nullptr) continue;
     batch_.push_back(job->id);
     for (const ContentId& tree : deps_.trees.pinned_inputs(*job)) {
-      // A Python environment is large, and its owner still has it.
-      if (evicts_all || tree == tree_of(*job->description, DataSet::Kind::python))
+      // An environment is large, and its owner still has it.
+      if (evicts_all || tree == tree_of(*job->description, DataSet::Kind::python) ||
+          tree == tree_of(*job->description, DataSet::Kind::tools))
         evictable_.insert(tree);
       else if (deps_.local.loop.now() < asks_until_)
         unknown.emplace(tree, job->submitter.peer);

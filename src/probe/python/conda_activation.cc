@@ -29,6 +29,27 @@ set --
 exec /usr/bin/env -0
 )";
 
+/// The first lines of pixi's hook name an environment inside the workspace, where a job has none.
+constexpr const char* pixi_activation_program = R"sh(
+gpl_top=$(cd "$1" && pwd) gpl_name=$2 gpl_script=$3 gpl_names=("${@:4}")
+gpl_kept=$(declare -p -- "${gpl_names[@]}" 2>/dev/null)
+set --
+[ -e "$gpl_top/.pixi" ] || gpl_unwanted=$gpl_top/.pixi
+gpl_hook=$(PATH=$PATH:~/.local/bin:~/.pixi/bin:~/.cargo/bin pixi shell-hook --as-is --shell bash \
+  --no-completions --change-ps1 false --manifest-path "$gpl_top" --environment "$gpl_name" 2>&1) || gpl_hook=
+[ -z "$gpl_unwanted" ] || { /bin/rm -f "$gpl_unwanted"/.*ignore; /bin/rmdir "$gpl_unwanted"; } 2>/dev/null
+if [[ $gpl_hook = *'export CONDA_PREFIX='* && $gpl_hook != *'Could not find activation scripts'* ]]; then
+  gpl_script=${gpl_hook#*export CONDA_PREFIX=*$'\n'}
+else
+  export PIXI_PROJECT_ROOT=$gpl_top PIXI_ENVIRONMENT_NAME=$gpl_name
+  gpl_script=${gpl_script#export PIXI_PROJECT_ROOT=*$'\n'}
+fi
+eval "$gpl_script" >&2
+unset -v PIXI_IN_SHELL "${gpl_names[@]}" 2>/dev/null
+eval "$gpl_kept"
+exec /usr/bin/env -0
+)sh";
+
 void add_stored(const nlohmann::json& object, ShellVariables& variables) {
   if (!object.is_object()) return;
   for (const auto& entry : object.items()) {
@@ -76,15 +97,7 @@ ShellVariables base_variables(const std::string& root,
   return base;
 }
 
-Result<ShellVariables> run_scripts(const std::vector<std::string>& scripts,
-                                   const std::string& extra_script, const ShellVariables& before,
-                                   const std::optional<JobAccount>& account) {
-  posix::Command command{
-      {"bash", "--norc", "-c", activation_program, "bash", extra_script}, {}, "/"};
-  command.account = account;
-  command.argv.insert(command.argv.end(), scripts.begin(), scripts.end());
-  for (const auto& [name, value] : before)
-    command.environment.push_back(joined({name, value}, "="));
+Result<ShellVariables> variables_printed_by(const posix::Command& command) {
   const ProbeAnswer answer = run_probes({{command, activation_timeout_ms}}).front();
   if (answer.ending == ProbeAnswer::Ending::not_started)
     return Error{Code::not_found, "bash cannot be started"};
@@ -105,7 +118,31 @@ Result<ShellVariables> run_scripts(const std::vector<std::string>& scripts,
   return after;
 }
 
+Result<ShellVariables> run_scripts(const std::vector<std::string>& scripts,
+                                   const std::string& extra_script, const ShellVariables& before,
+                                   const std::optional<JobAccount>& account) {
+  posix::Command command{
+      {"bash", "--norc", "-c", activation_program, "bash", extra_script}, {}, "/"};
+  command.account = account;
+  command.argv.insert(command.argv.end(), scripts.begin(), scripts.end());
+  for (const auto& [name, value] : before)
+    command.environment.push_back(joined({name, value}, "="));
+  return variables_printed_by(command);
+}
+
 }  // namespace
+
+Status activate_pixi(posix::Command& job, const std::vector<std::string>& arguments) {
+  posix::Command command = job;
+  command.argv = {"bash", "--norc", "-c", pixi_activation_program, "bash"};
+  command.argv.insert(command.argv.end(), arguments.begin(), arguments.end());
+  const Result<ShellVariables> variables = variables_printed_by(command);
+  if (!variables.ok()) return variables.error();
+  job.environment.clear();
+  for (const auto& [name, value] : variables.value())
+    job.environment.push_back(joined({name, value}, "="));
+  return success();
+}
 
 Activation activate_conda(const std::string& root, const std::string& extra_script,
                           const std::vector<std::string>& forward_env,
@@ -161,6 +198,9 @@ void add_activation(const Activation& activation, JobSpec& spec) {
   };
   std::vector<EnvironmentVariable> variables = activation.variables;
   std::erase_if(variables, selects_devices);
+  std::stable_partition(variables.begin(), variables.end(), [](const EnvironmentVariable& each) {
+    return each.name != "CONDA_PREFIX";
+  });
   spec.env.insert(spec.env.begin(), variables.begin(), variables.end());
 }
 

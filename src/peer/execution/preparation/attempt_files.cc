@@ -26,6 +26,7 @@ void AttemptFiles::bring(const Fence& attempt, Bringing& bringing) {
   bringing.directory = layout_of(job->description->spec).directory;
   std::vector<ContentId> trees = trees_of(*job->description);
   std::erase(trees, tree_of(*job->description, DataSet::Kind::python));
+  std::erase(trees, tree_of(*job->description, DataSet::Kind::tools));
   std::erase(trees, tree_of(*job->description, DataSet::Kind::task_files));
   if (job->tree_of(attempt.task) != job->description->tree)
     trees.push_back(job->tree_of(attempt.task));

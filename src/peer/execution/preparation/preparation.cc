@@ -6,6 +6,7 @@
 #include <variant>
 
 #include "gpl/attempt/cached_environment.h"
+#include "gpl/attempt/pixi_activation.h"
 #include "gpl/config/job_accounts.h"
 #include "gpl/config/system_worker.h"
 #include "gpl/core/build_support.h"
@@ -300,7 +301,59 @@ void Preparation::use_locked(const Fence& attempt, Starting& starting,
   find_python(attempt, starting);
 }
 
+void Preparation::find_tools(const Fence& attempt, Starting& starting) {
+  const JobRecord* job = deps_.replicated.known_job(starting.order.job);
+  const std::optional<PeerOffer>& machine = deps_.lender.probed();
+  if (job == nullptr || job->has_ended() || !machine) return retries_.add(attempt);
+  const ToolEnvironment tools = **starting.order.description.requirement.tools;
+  const ContentId tree = tree_of(*job->description, DataSet::Kind::tools);
+  if (const std::string obstacle =
+          tree.empty() ? "its files were not sent" : find_obstacle(tools, machine->host);
+      !obstacle.empty()) {
+    starting.input_remark += "gpl: warning: the job runs on " + machine->name +
+                             " without the environment " +
+                             printable(tools.root + ", because " + obstacle) + "\n";
+    *starting.order.description.requirement.tools = {};
+    return find_python(attempt, starting);
+  }
+  const auto unpacked = [this, attempt](Starting& asked, const Result<JobPythons::Found>& found) {
+    found.ok() ? activate_tools(attempt, asked, found.value().root)
+               : fail_to_start(attempt, asked, "environment", found.error());
+  };
+  const auto brought = [this, attempt, tools, tree, unpacked](Starting& asked,
+                                                              const Status& status) {
+    status.ok() ? deps_.pythons.unpack_tools(tools, tree, then(starting_, attempt, unpacked))
+                : unpacked(asked, status.error());
+  };
+  starting.pin =
+      deps_.trees.bring(*job, {tree}, starting.failed_once, then(starting_, attempt, brought));
+}
+
+void Preparation::activate_tools(const Fence& attempt, Starting& starting,
+                                 const std::string& root) {
+  let_read(starting.isolation, root);
+  const auto activated = [this, attempt, root](Starting& asked, probe::Activation activation) {
+    // An attempt that was stopped and assigned again may wait twice.
+    if (!asked.order.tools_path->empty()) return;
+    asked.order.tools_path = root + "/bin";
+    // As a variable of the job, PATH would hide its Python.
+    if (const auto path =
+            std::ranges::find(activation.variables, "PATH", &EnvironmentVariable::name);
+        path != activation.variables.end()) {
+      if (!path->value.empty()) asked.order.tools_path = path->value;
+      activation.variables.erase(path);
+    }
+    probe::add_activation(activation, asked.order.description.spec);
+    if (!activation.warning.empty()) asked.input_remark += "gpl: " + activation.warning + "\n";
+    find_python(attempt, asked);
+  };
+  deps_.pythons.activate(root, attempt::early_activation(starting.order.description),
+                         starting.isolation, then(starting_, attempt, activated));
+}
+
 void Preparation::find_python(const Fence& attempt, Starting& starting) {
+  if (*starting.order.description.requirement.tools && starting.order.tools_path->empty())
+    return find_tools(attempt, starting);
   if (*starting.order.description.requirement.locked && !starting.remark)
     return find_locked(attempt, starting);
   if (!starting.order.description.requirement.python || starting.remark)
@@ -336,7 +389,7 @@ void Preparation::activate_python(const Fence& attempt, Starting& starting) {
   // Unlike the attempt, the activation does not get the whole cache.
   std::optional<Isolation> isolation = starting.isolation;
   if (*requirement.locked) let_read(isolation, root);
-  deps_.pythons.activate(root, requirement.python ? *requirement.python->activation : "", isolation,
+  deps_.pythons.activate(root, attempt::early_activation(starting.order.description), isolation,
                          then(starting_, attempt, activated));
 }
 

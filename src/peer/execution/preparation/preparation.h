@@ -91,6 +91,8 @@ class Preparation {
                      const Error& why);
   /// The attempts wait in the queue, without resources and without using a retry.
   void give_back(const Fence& attempt, const std::string& reason);
+  void find_tools(const Fence& attempt, Starting& starting);
+  void activate_tools(const Fence& attempt, Starting& starting, const std::string& root);
   void find_python(const Fence& attempt, Starting& starting);
   void find_locked(const Fence& attempt, Starting& starting);
   void use_locked(const Fence& attempt, Starting& starting, const LockedEnvironments::Found& found);

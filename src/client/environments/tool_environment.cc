@@ -1,0 +1,103 @@
+#include "client/environments/tool_environment.h"
+#include <unistd.h>
+#include <algorithm>
+#include <filesystem>
+#include "client/environments/project_python.h"
+#include "client/environments/python_files.h"
+#include "gpl/client/upload_check.h"
+#include "gpl/core/locked_environment.h"
+#include "gpl/probe/conda_environment.h"
+#include "gpl/probe/pixi_project.h"
+
+namespace gpl::client {
+namespace {
+
+std::string find_active_conda(const std::vector<std::string>& command,
+                              const probe::EnvironmentSearch& search) {
+  const std::optional<PixiRun> run = read_pixi_run(command);
+  const auto pixi = probe::read_pixi_environment(search.folder, run ? run->environment : "default");
+  // The worker's pixi runs a task, and installs for it.
+  if (run)
+    return pixi && std::ranges::count(pixi->tasks, command[run->program]) == 0 ? pixi->root : "";
+  const bool is_chosen = !search.conda_prefix.empty() &&
+                         ::access((search.conda_prefix + "/condabin").c_str(), F_OK) != 0;
+  return pixi && !is_chosen ? pixi->root : search.conda_prefix;
+}
+
+/// The job's PATH has the environment, so the worker needs neither pixi nor this path.
+void call_tool_directly(SubmissionRequest& request) {
+  std::vector<std::string>& command = request.job.spec.command;
+  if (const std::optional<PixiRun> run = read_pixi_run(command);
+      run && request.tools->root.ends_with("/.pixi/envs/" + run->environment))
+    command.erase(command.begin(), command.begin() + static_cast<std::ptrdiff_t>(run->program));
+  if (const auto path =
+          (std::filesystem::path(request.source) / command.front()).lexically_normal();
+      path.parent_path() == request.tools->root + "/bin")
+    command.front() = path.filename();
+}
+
+}  // namespace
+
+void choose_tools(SubmissionRequest& request, bool runs_here, const Voice& voice) {
+  Requirement& asked = request.job.requirement;
+  const Boxed<ToolEnvironment> earlier = std::exchange(*asked.tools, {});
+  const bool is_named = !asked.environment.empty() &&
+                        !is_lock_file(asked.environment.substr(0, asked.environment.find(':')));
+  // A local run has the caller's PATH anyway.
+  if (*asked.image || (!earlier && (asked.environment == "none" || (runs_here && !is_named))))
+    return;
+  const probe::EnvironmentSearch search = probe::own_environment_search();
+  request.tools = probe::read_tool_environment(
+      earlier    ? earlier->root
+      : is_named ? (std::filesystem::path(request.source) / asked.environment).string()
+                 : find_active_conda(request.job.spec.command, search));
+  if (earlier && !request.tools)
+    voice.complain("warning: the job runs without " + printable(earlier->root) +
+                   ", which is gone or has Python now. Pass --environment, or --as-it-was");
+  if (!request.tools) return;
+  if (is_named && !earlier) asked.environment.clear();
+  request.tools->activation = pixi_activation_of(request.tools->root, search);
+}
+
+Result<std::vector<artifact::Entry>> settle_tools(Session& session, SubmissionRequest& request,
+                                                  const Voice& voice) {
+  using Files = std::vector<artifact::Entry>;
+  Requirement& asked = request.job.requirement;
+  if (!request.tools || request.python_is_settled || (*asked.locked && uses_pixi(**asked.locked)))
+    return Files();
+  const ToolEnvironment& tools = *request.tools;
+  const auto do_without = [&](const std::string& cause) {
+    voice.say("warning: the job runs without the environment " +
+              printable(tools.root + ", because " + cause));
+    return Files();
+  };
+  if (::access((tools.root + "/bin").c_str(), F_OK) != 0) return Files();
+  const Result<wire::ClusterStatus> cluster = settled_cluster(session);
+  if (!cluster.ok()) return cluster.error();
+  if (std::min(session.level(), *cluster.value().feature_level) < decltype(asked.tools)::added_in)
+    return do_without("some machines have an older gpl");
+  std::vector<std::string> obstacles;
+  for (const wire::PeerSummary& peer : cluster.value().peers)
+    if (std::string obstacle = find_obstacle(tools, peer.view.host); !obstacle.empty())
+      obstacles.push_back(std::move(obstacle));
+  if (!obstacles.empty() && obstacles.size() == cluster.value().peers.size())
+    return do_without(obstacles.front());
+
+  // The selection and the upload gate treat it like a conda environment with Python.
+  SubmissionRequest as_python = request;
+  as_python.python = probe::LocalPython();
+  as_python.python->kind = probe::LocalPython::Kind::conda;
+  as_python.python->environment.root = tools.root;
+  as_python.job.requirement.python.emplace().environment.root = tools.root;
+  as_python.job.requirement.python->activation = tools.activation;
+  Result<Files> files = python_files(*as_python.python, "", {}, "");
+  if (!files.ok()) return do_without("gpl " + files.error().message);
+  Status allowed = check_activation_scripts(as_python, voice);
+  if (allowed.ok()) allowed = check_uploads(as_python, {}, files.value(), "", voice);
+  if (!allowed.ok()) return allowed.error();
+  *asked.tools = tools;
+  if (obstacles.empty()) call_tool_directly(request);
+  return files;
+}
+
+}  // namespace gpl::client

@@ -1,0 +1,17 @@
+#pragma once
+
+#include "gpl/client/submission.h"
+
+/// The client's part of conda and pixi environments without Python.
+namespace gpl::client {
+
+/// Sets SubmissionRequest::tools to the environment that --environment names, that the job had
+/// before its rerun, that `pixi run` would use, or that is active.
+void choose_tools(SubmissionRequest& request, bool runs_here, const Voice& voice);
+
+/// Sets Requirement::tools, and returns the files to upload. If the environment is of no use in
+/// this cluster, it warns and returns none.
+Result<std::vector<artifact::Entry>> settle_tools(Session& session, SubmissionRequest& request,
+                                                  const Voice& voice);
+
+}  // namespace gpl::client
