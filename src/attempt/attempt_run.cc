@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <utility>
 
+#include <sys/file.h>
 #include <csignal>
 #include <filesystem>
 #include "attempt/attempt_launch.h"
@@ -20,6 +21,7 @@
 #include "attempt/isolation/isolated_files.h"
 #include "attempt/mount_point.h"
 #include "attempt/requeue_policy.h"
+#include "gpl/attempt/cached_environment.h"
 #include "gpl/attempt/job_cache.h"
 #include "gpl/attempt/job_port.h"
 #include "gpl/attempt/output_links.h"
@@ -208,6 +210,7 @@ void AttemptRun::step(Moment now) {
   phase_ = Phase::over;
   mounts_->return_work();
   cache_.reset();
+  environment_lock_.reset();
   if (const auto* exited = std::get_if<Exited>(&*outcome_); container_ && exited != nullptr)
     if (auto failure = container_->find_start_failure(exited->code, sole_error_output()))
       outcome_ = std::move(*failure);
@@ -356,9 +359,14 @@ Status AttemptRun::prepare_command() {
   if (Status chosen = choose_port(); !chosen.ok()) return chosen;
   if (Status mounted = mounts_->complete(cache_); !mounted.ok()) return mounted;
   // The peer has found the environment, but does not protect it while it restarts.
-  if (*order_.description.requirement.locked &&
-      (!cache_ || (!is_build(order_.description) &&
-                   !site_.can_access({order_.allocation.environment + travelled_mark, F_OK}))))
+  const LockedEnvironment* locked = order_.description.requirement.locked->get();
+  if (locked != nullptr && cache_)
+    environment_lock_ = lock_environment(cache_->descriptor(), CachedEnvironment::name_of(*locked),
+                                         LOCK_SH | LOCK_NB);
+  if (locked != nullptr &&
+      (!environment_lock_.valid() ||
+       (!is_build(order_.description) &&
+        !site_.can_access({order_.allocation.environment + travelled_mark, F_OK}))))
     return Error{Code::busy, "the cache with the job's environment is unavailable"};
   Result<posix::Command> command =
       command_of(order_, site_, secrets_, uses_temp_folder ? temp_folder_ : "/tmp", folder_,
@@ -437,6 +445,7 @@ Launch AttemptRun::common_launch() const {
   launch.command = command_;
   launch.locks = {folder_.descriptor()};
   if (cache_) launch.locks.push_back(cache_->descriptor());
+  if (environment_lock_.valid()) launch.locks.push_back(environment_lock_.get());
   launch.umask = *order_.description.spec.umask;
   launch.limits = limits_;
   launch.is_container = container_ != nullptr;

@@ -44,6 +44,13 @@ posix::Fd open_units_of(int owner, bool environments) {
   return open_cache_directory(files.get(), cache_environments_directory);
 }
 
+/// Returns an invalid descriptor if the environment may be in use.
+posix::Fd lock_unused(int owner, const std::string& name) {
+  const posix::Fd unit = open_cache_directory(open_units_of(owner, true).get(), name);
+  if (!unit.valid() || ::faccessat(unit.get(), pinned_marker, F_OK, 0) != 0) return {};
+  return lock_environment(owner, name, LOCK_EX | LOCK_NB);
+}
+
 /// One pass over STATE/caches. It requires the exclusive lock of that directory.
 class CacheTrimmer {
  public:
@@ -69,17 +76,18 @@ class CacheTrimmer {
     if (!directory.valid()) return;
     delete_evicted(directory.get());  // left by a pass that was killed
     // A full disk causes frequent passes, which need not measure what they cannot evict.
-    if (!limits_.max_bytes && ::flock(directory.get(), LOCK_EX | LOCK_NB) != 0) return;
+    const bool is_busy = !limits_.max_bytes && ::flock(directory.get(), LOCK_EX | LOCK_NB) != 0;
     ::flock(directory.get(), LOCK_UN);
     const posix::Fd files = open_units_of(directory.get(), false);
     const posix::Fd environments = open_units_of(directory.get(), true);
     if (!files.valid()) return;
     for (const std::string& name : posix::names_in(files.get()).value_or({}))
-      if (name != cache_environments_directory || !environments.valid())
+      if (!is_busy && (name != cache_environments_directory || !environments.valid()))
         add(files.get(), {owner, false, name});
     if (!environments.valid()) return;
     for (const std::string& name : posix::names_in(environments.get()).value_or({}))
-      add(environments.get(), {owner, true, name});
+      if (!is_busy || lock_unused(directory.get(), name).valid())
+        add(environments.get(), {owner, true, name});
   }
 
   void add(int parent, CacheUnit unit) {
@@ -123,7 +131,10 @@ class CacheTrimmer {
 
   void evict(const CacheUnit& unit) {
     const posix::Fd owner = open_cache_directory(root_, unit.owner);
-    if (!owner.valid() || ::flock(owner.get(), LOCK_EX | LOCK_NB) != 0) return;
+    if (!owner.valid()) return;
+    const posix::Fd unused =
+        unit.is_environment ? lock_unused(owner.get(), unit.name) : posix::Fd();
+    if (!unused.valid() && ::flock(owner.get(), LOCK_EX | LOCK_NB) != 0) return;
     const posix::Fd parent = open_units_of(owner.get(), unit.is_environment);
     // Moving a directory needs write permission on it.
     if (const posix::Fd moved = open_cache_directory(parent.get(), unit.name); moved.valid())
@@ -133,6 +144,7 @@ class CacheTrimmer {
     if (!is_moved && errno != ENOENT && parent.valid())
       status_ = posix::io_error("cannot evict " + unit.name + " from the job cache " + unit.owner);
     ::flock(owner.get(), LOCK_UN);
+    if (unused.valid()) ::flock(unused.get(), LOCK_UN);
     if (!is_moved) return;
     total_bytes_ -= unit.bytes;
     // Otherwise a power loss could bring the unit back with some of its files deleted.

@@ -102,10 +102,13 @@ std::string site_packages_in(const std::string& root) {
 
 CachedEnvironment::CachedEnvironment(const std::string& cache_directory, LockedEnvironment locked)
     : locked_(std::move(locked)),
-      directory_(cache_directory + "/" + cache_environments_directory + "/" + locked_.key + "-" +
-                 probe::architecture()),
+      directory_(cache_directory + "/" + cache_environments_directory + "/" + name_of(locked_)),
       root_(directory_ + "/" + build_tree +
             (uses_pixi(locked_) ? "/.pixi/envs/" + pixi_environment_name(locked_) : "")) {}
+
+std::string CachedEnvironment::name_of(const LockedEnvironment& locked) {
+  return locked.key + "-" + probe::architecture();
+}
 
 bool CachedEnvironment::is_complete() const {
   const std::optional<std::string> interpreter = read_build_file(directory_ + "/" + built_marker);
@@ -178,7 +181,8 @@ Status CachedEnvironment::install(const std::string& job_directory,
 
 /// Files keep their modes, because they are hard links into the tool's cache.
 Status CachedEnvironment::seal(int directory) const {
-  if (Status marked = write_build_file(root_ + travelled_mark, ""); !marked.ok()) return marked;
+  for (const std::string& marker : {root_ + travelled_mark, directory_ + "/" + pinned_marker})
+    if (Status marked = write_build_file(marker, ""); !marked.ok()) return marked;
   std::error_code error;
   for (std::filesystem::recursive_directory_iterator at(root_, error), end; at != end;
        at.increment(error))

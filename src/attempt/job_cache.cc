@@ -4,6 +4,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include <sys/stat.h>
 #include <algorithm>
 #include <cerrno>
 #include <string_view>
@@ -61,6 +62,16 @@ bool allows_executables(int directory) {
 
 }  // namespace
 
+posix::Fd lock_environment(int owner, const std::string& name, int operation) {
+  ::mkdirat(owner, "users", 0700);
+  posix::Fd file(::openat(owner, ("users/" + name).c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+  // Where locks do not work, eviction gets none either.
+  if (file.valid() && ::flock(file.get(), operation) != 0 &&
+      (errno == EWOULDBLOCK || (operation & LOCK_EX) != 0))
+    file.reset();
+  return file;
+}
+
 std::string cache_owner_key(const Submitter& owner) {
   if (owner == Submitter{}) return local_cache_name;
   if (!owner.person->empty()) return "member:" + *owner.person;
@@ -99,10 +110,14 @@ Result<std::shared_ptr<JobCache>> JobCache::open(const std::string& state_direct
 }
 
 Result<std::shared_ptr<JobCache>> JobCache::open_locked(const std::string& state_directory,
-                                                        const std::string& owner_key) {
+                                                        const std::string& owner_key,
+                                                        const std::string& environment) {
   Registry registry;
   Result<std::shared_ptr<JobCache>> cache = open(state_directory, owner_key, registry);
   while (cache.ok() && !cache.value()->try_lock()) ::flock(cache.value()->descriptor(), LOCK_SH);
+  if (cache.ok())
+    cache.value()->environment_lock_ =
+        lock_environment(cache.value()->descriptor(), environment, LOCK_SH);
   return cache;
 }
 

@@ -281,6 +281,7 @@ class AttemptRun {
   std::unique_ptr<ContainerLaunch> container_;
   std::string program_;  ///< the first word of the command, without the wrapper of a terminal
   std::shared_ptr<JobCache> cache_;
+  posix::Fd environment_lock_;
   std::string temp_folder_;
   bool has_temp_folder_ = false;
   posix::Fd temp_folder_lock_;

@@ -14,6 +14,9 @@ class CachedEnvironment {
  public:
   CachedEnvironment(const std::string& cache_directory, LockedEnvironment locked);
 
+  /// Of its directory in the cache.
+  static std::string name_of(const LockedEnvironment& locked);
+
   const std::string& root() const { return root_; }  ///< sys.prefix
   /// Whether a build has finished, and its interpreter still exists.
   bool is_complete() const;

@@ -17,6 +17,8 @@
 /// The rules of eviction, which cache_eviction.h implements:
 /// - Nothing is evicted while the owner has an attempt or a warm interpreter on the machine. They
 ///   hold a shared lock on STATE/caches/OWNER. Anything can go between two attempts.
+/// - The exception is an environment with the file `pinned_marker`, which older releases do not
+///   write. Its users hold a shared lock on STATE/caches/OWNER/users/NAME, and only they keep it.
 /// - The unit is an entry of the directory, or of its subdirectory `environments`. A unit vanishes
 ///   in one rename, so a marker of its completeness must be inside it.
 /// - The least recently used unit goes first, by the latest access or change of anything in it.
@@ -25,6 +27,11 @@ namespace gpl::attempt {
 inline constexpr const char* caches_directory = "caches";
 inline constexpr const char* cache_files_directory = "files";
 inline constexpr const char* cache_environments_directory = "environments";
+inline constexpr const char* pinned_marker = "pinned-by-users";
+
+/// Calls flock(2) on the users' file of an environment in the directory `owner`. The descriptor is
+/// invalid if that fails.
+posix::Fd lock_environment(int owner, const std::string& name, int operation);
 
 /// Returns a key that differs between owners. A local run's Submitter is the default one.
 std::string cache_owner_key(const Submitter& owner);
@@ -39,9 +46,10 @@ class JobCache {
   /// Returns the entry of `registry`, or opens the directory and creates it if necessary.
   static Result<std::shared_ptr<JobCache>> open(const std::string& state_directory,
                                                 const std::string& owner_key, Registry& registry);
-  /// Opens a cache that no attempt shares, and waits for its lock.
+  /// Opens a cache that no attempt shares, and waits for its lock and for that of an environment.
   static Result<std::shared_ptr<JobCache>> open_locked(const std::string& state_directory,
-                                                       const std::string& owner_key);
+                                                       const std::string& owner_key,
+                                                       const std::string& environment);
 
   /// Prevents eviction until all copies of `descriptor` are closed. Returns false during the moment
   /// in which a unit is renamed.
@@ -55,6 +63,7 @@ class JobCache {
 
  private:
   posix::Fd lock_;
+  posix::Fd environment_lock_;
   std::string path_;
   bool is_locked_ = false;
   bool suits_compilers_ = false;

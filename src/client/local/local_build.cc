@@ -30,7 +30,8 @@ Result<std::shared_ptr<attempt::JobCache>> build_locally(const SubmissionRequest
                                                          AttemptOrder& order, const Voice& voice) {
   const LockedEnvironment* locked = request.job.requirement.locked->get();
   if (locked == nullptr) return std::shared_ptr<attempt::JobCache>();
-  auto cache = attempt::JobCache::open_locked(state_directory, attempt::cache_key({}, nullptr));
+  auto cache = attempt::JobCache::open_locked(state_directory, attempt::cache_key({}, nullptr),
+                                              attempt::CachedEnvironment::name_of(*locked));
   if (!cache.ok()) return cache;
   const attempt::CachedEnvironment environment(cache.value()->path(), *locked);
   Status built = success();

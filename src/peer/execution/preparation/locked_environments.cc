@@ -14,15 +14,17 @@ void LockedEnvironments::find(const JobRecord& job, const std::optional<Isolatio
       [state_directory = local_.state_folder,
        owner = attempt::cache_key(job.submitter, isolation ? &*isolation : nullptr),
        locked = **job.description->requirement.locked]() -> Result<Found> {
-        const auto cache = attempt::JobCache::open_locked(state_directory, owner);
+        const auto cache = attempt::JobCache::open_locked(
+            state_directory, owner, attempt::CachedEnvironment::name_of(locked));
         if (!cache.ok()) return cache.error();
         const attempt::CachedEnvironment environment(cache.value()->path(), locked);
         return Found{cache.value(), environment.is_complete(), environment.last_error()};
       },
-      [this, id = job.id, callback = std::move(callback)](const Result<Found>& found) {
+      [this, id = job.id, key = (*job.description->requirement.locked)->key,
+       callback = std::move(callback)](const Result<Found>& found) {
         if (found.ok()) {
           if (pins_.empty()) release_ = local_.loop.after(seconds(1), [this] { release_pins(); });
-          Pin& pin = pins_[found.value().cache->path()];
+          Pin& pin = pins_[found.value().cache->path() + key];
           pin.cache = found.value().cache;
           pin.needed_at[id] = local_.loop.now();
         }

@@ -40,7 +40,7 @@ class LockedEnvironments {
 
   const LocalPeer& local_;
   ReplicatedState& replicated_;
-  std::map<std::string, Pin> pins_;  ///< by the cache's path
+  std::map<std::string, Pin> pins_;  ///< by the cache's path and the environment's key
   posix::Timer release_;
   Strand lookups_;
 };
