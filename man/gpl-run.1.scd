@@ -878,7 +878,12 @@ uv builds any other local package into the environment.
 
 A new environment is built when one of these changes: the lock file, the selection, the
 *tool.uv* tables, _.python-version_, the entry points, a local package that uv builds, or
-the job's *UV_PYTHON* and *UV_NO_* variables. An evicted environment is built again.
+the job's *UV_PYTHON* and *UV_NO_* variables. If a package has no wheel, the job's compiler settings
+count too, such as *CC*, *CFLAGS*, *CMAKE_ARGS*, *CUDA_HOME*, *FORCE_CUDA* and *TORCH_CUDA_ARCH_LIST*.
+uv then bypasses its own cache. An environment that no job uses can be evicted, and is built again.
+
+A build gets the worker's compiler settings, and its proxies unless they contain a login. It sees
+the machine's GPUs without holding one. With *hide_other_gpus* it sees none, and prints a warning.
 
 The build is a job of the same owner that reserves no resources and may take 4 hours. If it fails or
 is cancelled, the attempts that waited for it fail with exit code 125. *--retries* repeats the build,

@@ -70,6 +70,8 @@ void append_directories(std::string_view directories, std::string& path) {
 std::vector<EnvironmentVariable> worker_variables_for(const AttemptOrder& order,
                                                       const AttemptSite& site) {
   std::vector<EnvironmentVariable> variables = site.job_variables;
+  if (is_build(order.description))
+    std::ranges::copy(config::toolchain_variables(), std::back_inserter(variables));
   if (*order.description.requirement.image)
     std::erase_if(variables, [](const auto& each) { return !config::is_gpu_setting(each.name); });
   return variables;
@@ -499,6 +501,8 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
   source.user = account ? probe::User{account->uid, account->name, account->home, "/bin/sh"} : user;
   source.temp_folder = temp_folder;
   source.devices = std::move(devices).value();
+  // Packages omit their GPU code if their build sees no card.
+  if (is_build(order.description) && other_cards == OtherCards::accessible) source.devices = {};
   const std::vector<DeviceChoice> chosen = choices_of(order.allocation);
   add_card_identities(chosen, offer.accelerators,
                       probe::render_nodes_of(chosen, offer.accelerators), source.devices);

@@ -162,6 +162,11 @@ Status CachedEnvironment::install(const std::string& job_directory,
                          uses_pixi(locked_) ? directory_ + "/" + build_tree : project};
   if (uses_pixi(locked_))
     if (Status made = make_pixi_workspace(project, command.working_folder); !made.ok()) return made;
+  if (!is_quiet && posix::value_in(command.environment, "CUDA_VISIBLE_DEVICES") == "")
+    (void)posix::write_all(
+        STDERR_FILENO,
+        "gpl: warning: this build sees no GPU, so a compiled package may omit its GPU code. Many "
+        "accept --env FORCE_CUDA=1 with --env TORCH_CUDA_ARCH_LIST=VERSION\n");
   if (Status ran = run_package_tool(command, is_quiet); !ran.ok()) return ran;
   if (::access(root_.c_str(), F_OK) != 0)
     return Error{Code::not_found, command.argv.front() + " did not create " + root_};

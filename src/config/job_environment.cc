@@ -161,6 +161,26 @@ std::string inherited_visible_cards() {
   return value == nullptr || (of_job != nullptr && *of_job != '\0') ? "" : value;
 }
 
+bool is_build_setting(std::string_view name) {
+  return matches_listed_glob(
+      "CC CXX FC CFLAGS CXXFLAGS CPPFLAGS FFLAGS LDFLAGS RUSTFLAGS CPATH LIBRARY_PATH "
+      "PKG_CONFIG_PATH CMAKE_* NVCC_* CUDA_HOME CUDA_PATH CUDACXX CUDAARCHS CUDAHOSTCXX ROCM_HOME "
+      "ROCM_PATH *_ARCH_LIST *_CUDA_ARCH* *_ROCM_ARCH FORCE_CUDA FORCE_CMAKE FORCE_ONLY_* USE_CUDA "
+      "*WITH_CUDA *_FORCE_BUILD *_CUDA_BUILD DS_BUILD_* HOROVOD_WITH*",
+      name);
+}
+
+std::vector<EnvironmentVariable> toolchain_variables() {
+  std::vector<EnvironmentVariable> variables;
+  for (const std::string& entry : probe::own_environment()) {
+    EnvironmentVariable each{entry.substr(0, entry.find('=')), entry.substr(entry.find('=') + 1)};
+    if ((is_build_setting(each.name) || to_lower(each.name).ends_with("_proxy")) &&
+        is_site_variable(each.name, each.value) && each.value.find('@') == std::string::npos)
+      variables.push_back(std::move(each));
+  }
+  return variables;
+}
+
 bool is_gpu_setting(std::string_view name) {
   // NCCL_COMM_ID is the rendezvous address of one program.
   return name != "NCCL_COMM_ID" && matches_listed_glob(gpu_settings, name);

@@ -33,6 +33,13 @@ void keep_visible_cards(std::string_view value, std::vector<Accelerator>& cards)
 /// job that has GPUs: that job holds the listed cards, so waiting for them would never end.
 std::string inherited_visible_cards();
 
+/// Whether the variable changes how a package is compiled.
+bool is_build_setting(std::string_view name);
+
+/// This process's build settings and proxies, for the build of an environment. Values with
+/// credentials are left out.
+std::vector<EnvironmentVariable> toolchain_variables();
+
 /// Whether the variable configures a GPU driver or NCCL, and therefore also applies in a container.
 bool is_gpu_setting(std::string_view name);
 

@@ -33,6 +33,8 @@ struct LockedPackage {
   Source source = Source::archive;
   std::string path;  ///< relative to the lock file, or absolute
   // Only in uv.lock:
+  bool has_wheels = false;
+  std::string archive;  ///< the path of a local wheel or source archive
   Dependencies dependencies;
   std::map<std::string, Dependencies> extras;
   std::map<std::string, Dependencies> groups;
@@ -41,6 +43,7 @@ struct LockedPackage {
 struct LockFile {
   std::vector<LockedPackage> packages;  ///< for all platforms, so a name may occur several times
   bool has_conflicts = false;           ///< some extras or groups exclude each other
+  std::string python;                   ///< the versions that the project supports
 };
 
 /// These accept any text, and skip what they do not recognize.

@@ -10,6 +10,7 @@
 #include "gpl/artifact/chunk.h"
 #include "gpl/attempt/environment_recipe.h"
 #include "gpl/client/project_layout.h"
+#include "gpl/config/job_environment.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/probe/pixi_project.h"
@@ -176,6 +177,10 @@ Result<std::string> take_local_packages(SubmissionRequest& request, const probe:
                                         const LockedEnvironment& locked) {
   std::string stamps;
   for (const probe::LockedPackage& package : lock.packages) {
+    if (const std::string archive = attempt::path_in_job(locked, package.archive);
+        package.has_wheels && archive.ends_with(".whl") && !archive.starts_with('/') &&
+        split_level(archive).level <= project_levels(request.job.spec))
+      stage_project_file(request, archive);
     if (package.path.empty()) continue;
     const std::string path = attempt::path_in_job(locked, package.path);
     if ((path.starts_with('/') || split_level(path).level > project_levels(request.job.spec)) &&
@@ -200,6 +205,29 @@ Result<std::string> take_local_packages(SubmissionRequest& request, const probe:
   return stamps;
 }
 
+/// Returns a text that changes with the job's settings for the packages that are compiled.
+std::string take_build_settings(const JobSpec& spec, const probe::LockFile& lock,
+                                LockedEnvironment& locked) {
+  using Source = probe::LockedPackage::Source;
+  const auto compiles = [&](Source source) {
+    return std::ranges::any_of(lock.packages, [&](const probe::LockedPackage& package) {
+      return package.source == source && !package.has_wheels;
+    });
+  };
+  if (!compiles(Source::archive) && !compiles(Source::directory)) return "";
+  std::string settings;
+  for (const auto& [name, value] : spec.env)
+    if (config::is_build_setting(name))
+      settings.append(name).append("=").append(value).append("\n");
+  // uv would reuse the wheel that it compiled with other settings.
+  std::erase(locked.options, "--no-cache");
+  if (!settings.empty() && !uses_pixi(locked) && compiles(Source::archive) &&
+      std::ranges::count(spec.env, "UV_OFFLINE", &EnvironmentVariable::name) == 0)
+    locked.options.emplace_back("--no-cache");
+  // The builds of gpl 0.3.0 saw no GPU.
+  return settings + "with GPUs";
+}
+
 Status read_locked_project(SubmissionRequest& request, LockedEnvironment& locked) {
   const Result<attempt::EnvironmentRecipe> recipe = attempt::read_recipe(request.source, locked);
   if (!recipe.ok()) return recipe.error();
@@ -216,6 +244,7 @@ Status read_locked_project(SubmissionRequest& request, LockedEnvironment& locked
   for (const auto& [name, value] : request.job.spec.env)
     if (name == "UV_PYTHON" || name.starts_with("UV_NO_"))
       rest.value().append(name).append("=").append(value).append("\n");
+  rest.value() += take_build_settings(request.job.spec, lock, locked);
   locked.key = recipe.value().key_prefix(locked) +
                artifact::digest_of(rest.value()).hex().substr(0, locked_key_digits / 2);
   return success();

@@ -31,8 +31,10 @@ void read_uv_field(std::string_view key, std::string_view line, LockedPackage& p
   using Source = LockedPackage::Source;
   if (key == "name") package.name = text_between(line, "\"");
   if (key == "version") package.version = text_between(line, "\"");
+  if (key == "wheels") package.has_wheels = true;
   if (key != "source") return;
   const std::string kind = text_between(line, "{ ", ' ');
+  if (kind == "path") package.archive = text_between(line, "\"");
   if (kind == "editable") package.source = Source::editable;
   if (kind == "directory") package.source = Source::directory;
   if (kind == "virtual") package.source = Source::none;
@@ -98,6 +100,7 @@ LockFile parse_uv_lock(std::string_view text) {
     if (equals == std::string_view::npos) continue;
     const std::string key(line.substr(0, equals));
     if (table.empty() && key == "conflicts") lock.has_conflicts = true;
+    if (table.empty() && key == "requires-python") lock.python = text_between(line, "\"");
     if (lock.packages.empty()) continue;
     LockedPackage& package = lock.packages.back();
     if (table == "[package.optional-dependencies]")
