@@ -816,7 +816,7 @@ If _.venv_ lacks a package, see Lock files below.
 With *--with* or *--env-file*, it runs the machine's uv on that environment. With other
 options that install packages or select a project, and for all other uv commands, it runs
 the machine's uv unchanged. *pixi run* is removed from _COMMAND_ if a program of the
-environment follows it.
+environment follows it. *gpl* then warns of the packages that pixi would have installed first.
 
 A conda or pixi environment is activated before the job starts, and an uploaded copy is
 relocated. Activation may take 30 seconds and set 128 KiB of variables. The activation
@@ -861,7 +861,8 @@ must be on the job's PATH, or in _~/.local/bin_, _~/.pixi/bin_ or _~/.cargo/bin_
 lacks the tool or the job's *--worker-data*, the build fails at once and the job goes to another
 machine. It fails if none is left. The lock file and its local packages must be inside the project.
 In a member of a uv workspace, that member is installed.
-The lock file may have 64 MiB. It is used as it is, even if the manifest has changed.
+The lock file may have 64 MiB. If your uv or pixi finds that the manifest has changed, *gpl* warns
+and uses the lock file as it is.
 
 Up to 64 names after a colon select uv's extras and groups. For pixi, one name selects the environment.
 The corresponding options of a leading *uv run* or *pixi run* count too. uv chooses the version of
@@ -896,8 +897,9 @@ two cases:
 
 - No machine can run the job's own environment, because of its platform, C library or Python
   version. The environment must be the project's, or have only packages of _uv.lock_.
-- _COMMAND_ is *uv run* without *--no-sync*, and _.venv_ lacks a package that _uv.lock_ requires on
-  every platform. The job uses _.venv_, with a warning, if the build fails or if _.venv_ has
+- _COMMAND_ is *uv run* without *--no-sync*, and _.venv_ lacks a package or a version that
+  *uv export* selects. Without uv on your machine, conflicting extras and packages for some
+  platforms are not compared. The job uses _.venv_, with a warning, if the build fails or if _.venv_ has
   packages that _uv.lock_ does not list.
 
 Installed extras and groups are kept, unless the project declares conflicts between any.

@@ -150,7 +150,9 @@ void choose_python(SubmissionRequest& request, bool runs_here, const Voice& voic
   if (overrides_gfx_target(request.job.spec)) asked.checks_builds = false;
   choose_tools(request, runs_here, voice);
   if (asked.environment == "none" || *asked.image) return asked.environment.clear();
-  if (take_lock_option(request)) return;
+  if (take_lock_option(request)) return warn_of_stale_project(request, voice);
+  if (asked.environment.empty() && read_pixi_run(request.job.spec.command))
+    warn_of_stale_project(request, voice);
   const probe::EnvironmentSearch search = probe::own_environment_search();
   if (!asked.environment.empty()) {
     // These are names, as gpl devices shows them.

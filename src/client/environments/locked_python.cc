@@ -13,6 +13,7 @@
 #include "gpl/config/job_environment.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
+#include "gpl/probe/package_queries.h"
 #include "gpl/probe/pixi_project.h"
 #include "gpl/probe/toml_table.h"
 
@@ -257,9 +258,17 @@ std::optional<LockComparison> compare_own_python(const SubmissionRequest& reques
   if (!recipe.ok() || recipe.value().lock.packages.empty()) return std::nullopt;
   locked.options = read_uv_run(request.job.spec.command).selection;
   select_current_member(request, recipe.value().lock, locked);
-  return compare_with_lock(recipe.value().lock,
-                           std::string(ancestor_of(request.source, split_level(locked.file).level)),
-                           locked.options, probe::installed_package_names(request.python->sites));
+  const probe::LockFile& lock = recipe.value().lock;
+  const std::string project(ancestor_of(request.source, split_level(locked.file).level));
+  LockComparison comparison = compare_with_lock(
+      lock, project, locked.options, probe::installed_package_names(request.python->sites));
+  const auto pending = probe::pending_uv_packages(project, locked.options, *request.python);
+  for (const std::string& package :
+       pending ? *pending : other_versions(lock, request.python->package_list)) {
+    std::erase(comparison.missing, package.substr(0, package.find(' ')));
+    comparison.missing.push_back(package);
+  }
+  return comparison;
 }
 
 std::string format_package_names(const std::vector<std::string>& names) {
@@ -319,6 +328,42 @@ Status settle_lock(SubmissionRequest& request) {
   return validate_locked(requirement);
 }
 
+void warn_of_stale_project(const SubmissionRequest& request, const Voice& voice) {
+  const std::vector<std::string>& command = request.job.spec.command;
+  const auto has = [&](const char* option) { return std::ranges::count(command, option) > 0; };
+  const auto warn = [&](const std::string& tool) {
+    if (!has("--frozen"))
+      voice.complain("warning: " + tool +
+                     ".lock does not match the project's dependencies, so the job gets the old "
+                     "versions. Run '" +
+                     tool + " lock'");
+  };
+  const LockedEnvironment* named = request.job.requirement.locked->get();
+  const std::optional<PixiRun> run = read_pixi_run(command);
+  if (named != nullptr ? uses_pixi(*named) : run && !has("--as-is")) {
+    const auto pixi =
+        named != nullptr
+            ? probe::read_pixi_environment(request.source + "/" + project_prefix(*named),
+                                           pixi_environment_name(*named))
+            : probe::read_pixi_environment(request.source, run->environment);
+    if (!pixi || (named == nullptr && (std::ranges::count(pixi->tasks, command[run->program]) > 0 ||
+                                       ::access(pixi->root.c_str(), F_OK) != 0)))
+      return;
+    const probe::PixiState state = probe::ask_pixi(pixi->root);
+    if (state.is_lock_stale) warn("pixi");
+    if (named == nullptr && !state.pending.empty())
+      voice.complain("warning: the pixi environment lacks " +
+                     printable(format_package_names(state.pending)) +
+                     " from pixi.lock. Run 'pixi install', or pass --environment pixi.lock");
+  } else if (named != nullptr || (request.python && read_uv_run(command).syncs_project)) {
+    const LockedEnvironment locked = named != nullptr ? *named : unread_lock(find_uv_lock(request));
+    if (const auto recipe = attempt::read_recipe(request.source, locked);
+        recipe.ok() &&
+        probe::is_uv_lock_stale(request.source + "/" + project_prefix(locked), recipe.value().lock))
+      warn("uv");
+  }
+}
+
 void add_lock_if_incomplete(SubmissionRequest& request, const AcceptsRequirement& accepts,
                             const Voice& voice) {
   const Requirement& requirement = request.job.requirement;
@@ -326,6 +371,7 @@ void add_lock_if_incomplete(SubmissionRequest& request, const AcceptsRequirement
       *requirement.locked || !read_uv_run(request.job.spec.command).syncs_project ||
       std::ranges::count(request.job.spec.env, "UV_NO_SYNC", &EnvironmentVariable::name) > 0)
     return;
+  warn_of_stale_project(request, voice);
   const std::optional<LockComparison> comparison = compare_own_python(request);
   if (!comparison || comparison->missing.empty()) return;
   const std::string cause =

@@ -20,6 +20,10 @@ bool take_lock_option(SubmissionRequest& request);
 /// locked environment.
 Status settle_lock(SubmissionRequest& request);
 
+/// Asks uv or pixi whether the lock file that the job relies on matches its manifest. For a `pixi
+/// run` that gpl removes, it also names the packages that pixi would install first.
+void warn_of_stale_project(const SubmissionRequest& request, const Voice& voice);
+
 /// Says whether a machine could run a job with this requirement.
 using AcceptsRequirement = std::function<bool(const Requirement&)>;
 

@@ -110,6 +110,18 @@ const probe::LockedPackage* root_project_of(const probe::LockFile& lock) {
   return root != lock.packages.end() ? &*root : nullptr;
 }
 
+std::vector<std::string> other_versions(const probe::LockFile& lock, std::string_view installed) {
+  std::vector<std::string> wanted;
+  for (const std::string_view line : split(installed, '\n')) {
+    std::set<std::string, std::less<>> locked;
+    for (const probe::LockedPackage& package : lock.packages)
+      if (package.path.empty() && package.name == line.substr(0, line.find(' ')))
+        locked.insert(package.name + " " + package.version);
+    if (!locked.empty() && !locked.contains(line)) wanted.push_back(*locked.rbegin());
+  }
+  return wanted;
+}
+
 LockComparison compare_with_lock(const probe::LockFile& lock, const std::string& project,
                                  const std::vector<std::string>& selection,
                                  const std::vector<std::string>& installed) {

@@ -23,6 +23,10 @@ struct LockComparison {
   std::vector<std::string> unlisted;  ///< installed, and not in the lock file
   std::vector<std::string> options;   ///< select the further extras and groups that are installed
 };
+/// For a machine without uv: the locked packages, as "NAME VERSION", that are installed in a
+/// version which no selection has. `installed` is a LocalPython::package_list.
+std::vector<std::string> other_versions(const probe::LockFile& lock, std::string_view installed);
+
 /// `project` is the directory of the lock file.
 LockComparison compare_with_lock(const probe::LockFile& lock, const std::string& project,
                                  const std::vector<std::string>& selection,
