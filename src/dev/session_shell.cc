@@ -12,9 +12,26 @@
 namespace gpl::dev {
 namespace {
 
-// A login shell would skip the --rcfile.
+// A login bash would skip the --rcfile, and a login zsh would read ~/.zlogin after the restoration.
+constexpr std::string_view remove_login_option = R"sh(
+gpl_next=option gpl_login=
+for gpl_word do
+  shift
+  case $gpl_next:$gpl_word in
+    value:*) gpl_next=option ;;
+    option:-l | option:-login | option:--login) gpl_login=1; continue ;;
+    option:--rcfile | option:--init-file) gpl_next=value ;;
+    option:--?*) ;;
+    option:[-+][!-]*)
+      case $gpl_word in -*l*) gpl_login=1 gpl_word=${gpl_word%%l*}${gpl_word#*l} ;; esac
+      case $gpl_word in *[oO]) gpl_next=value ;; esac ;;
+    *) gpl_next=operand ;;
+  esac
+  set -- "$@" "$gpl_word"
+done)sh";
+// A bash that is not interactive reads only BASH_ENV.
 constexpr std::string_view bash_wrapper = R"sh(
-while :; do case ${1-} in -l | --login) shift ;; *) break ;; esac; done
+[ -z "$gpl_login" ] || export gpl_bash_env="${BASH_ENV-}" BASH_ENV='$GPL_SESSION/shell/bashrc'
 exec "$shell" --rcfile "$GPL_SESSION/shell/bashrc" "$@"
 )sh";
 constexpr std::string_view zsh_wrapper = R"sh(
@@ -25,7 +42,9 @@ exec "$shell" --init-command 'source "$GPL_SESSION/shell/restore"' "$@"
 )sh";
 constexpr std::string_view other_wrapper = "\nexec \"$shell\" \"$@\"\n";
 
-constexpr std::string_view bash_start = R"sh([ ! -r /etc/profile ] || . /etc/profile
+constexpr std::string_view bash_start = R"sh(
+[ -z "${gpl_bash_env+set}" ] || { BASH_ENV=$gpl_bash_env; unset gpl_bash_env; }
+[ ! -r /etc/profile ] || . /etc/profile
 [ ! -r ~/.bashrc ] || . ~/.bashrc
 . "$GPL_SESSION/shell/restore"
 gpl_restored=1
@@ -65,9 +84,10 @@ Result<std::string> install_shell(const std::string& directory) {
                                    : name == "zsh"  ? zsh_wrapper
                                    : name == "fish" ? fish_wrapper
                                                     : other_wrapper;
+  const std::string filter(name == "bash" || name == "zsh" ? remove_login_option : "");
   const std::string prefix = directory + "/shell/";
   const std::pair<std::string, std::string> files[] = {
-      {name, "#!/bin/sh\nshell=" + shell_words({shell}) + std::string(wrapper)},
+      {name, "#!/bin/sh\nshell=" + shell_words({shell}) + filter + std::string(wrapper)},
       {"restore", std::string(register_terminal_command) + format_restoring_commands()},
       {"bashrc", std::string(bash_start)},
       {".zshrc", std::string(zsh_start)}};
