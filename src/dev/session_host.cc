@@ -60,6 +60,16 @@ std::string format_sshd_config(const std::string& directory, const std::string& 
       "\n");
 }
 
+/// All logins come from 127.0.0.1, so a penalty for anyone's wrong key would lock out the owner.
+/// OpenSSH before 9.8 has no penalties, and rejects the option.
+std::vector<std::string> sshd_command(const std::string& sshd, const std::string& config) {
+  constexpr const char* no_penalties = "-oPerSourcePenalties=no";
+  std::vector<std::string> command = {sshd, "-D", "-e", "-f", config};
+  if (run_program({sshd, "-t", "-f", config, no_penalties}).ok())
+    command.emplace_back(no_penalties);
+  return command;
+}
+
 /// sshd ends a login unless the terminal belongs to the group tty, or can be given to it. A job's
 /// user namespace lacks that group, so sshd gets a group file with the number that it will see.
 Status adapt_terminal_group(const std::string& directory) {
@@ -215,7 +225,7 @@ Error host_session(const std::string& name, const std::vector<std::string>& runt
   if (::geteuid() == 0) ::mkdir("/run/sshd", 0755);  // root's sshd confines its children there
   posix::SpawnFailure failure;
   const pid_t pid =
-      posix::spawn(sshd, posix::command_here({sshd, "-D", "-e", "-f", directory + "/sshd_config"}),
+      posix::spawn(sshd, posix::command_here(sshd_command(sshd, directory + "/sshd_config")),
                    {0, 1, 2}, failure, posix::signals_not_by_default());
   if (pid < 0) return posix::io_error("cannot run " + sshd, failure.errno_value);
   if (has_image) return await_container(container.value());
