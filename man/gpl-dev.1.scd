@@ -11,7 +11,8 @@ gpl-dev - start a session for ssh and editors
 # DESCRIPTION
 
 A session is a job that runs its own *sshd*(8). *gpl dev* submits one, or finds your
-session of that name. It waits until a login works, and prints the ssh command.
+session of that name. It waits until a login works, and prints the ssh command. If the
+login fails, it quotes sshd's messages and cancels a session that it has just submitted.
 
 The session holds its resources until *gpl-cancel*(1), *--time-limit* or
 *--gpu-idle-limit* ends it. A lost link or a restart of the worker closes ssh connections,
@@ -20,6 +21,9 @@ but not the programs that have detached from them. A session ends with its machi
 The worker needs OpenSSH's sshd, ssh-keygen and sftp-server, and an account with a working
 shell. The system's ssh service need not run. This machine needs ssh and ssh-keygen. The
 whole cluster needs gpl 0.3.0.
+
+Under root, as in many containers, sshd needs an account that is not locked and the
+capability SYS_CHROOT. Terminals may also need AUDIT_WRITE. gpl warns if only they fail.
 
 # OPTIONS
 
@@ -66,7 +70,7 @@ container. The image needs _/bin/sh_ and *cat*, but no sshd.
 
 A login starts in the job's directory, with the job's variables. bash, zsh and fish read
 their interactive start-up files, after which gpl restores the job's PATH and GPUs. Files
-such as ~/.profile are not read. tmux gets a server of its own.
+such as ~/.profile are not read, even by _$SHELL -l_. tmux gets a server of its own.
 
 Python is a virtual environment on top of the job's. pip installs there, and the layer is
 deleted with the session. It lies in the job's TMPDIR. *gpl-exec*(1) does not see it, nor

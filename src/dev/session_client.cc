@@ -56,13 +56,18 @@ Result<SessionLogin> admit_key(client::Session& peer, const wire::JobSummary& jo
                       std::string(fields[3])};
 }
 
-Error early_end(client::Session& peer, const wire::JobSummary& job) {
-  std::string message =
-      "the session (" + name_of_job(job.id) + ") has ended: " + client::outcome_words(*job.outcome);
-  const std::string output = client::last_output(peer, job.id, std::nullopt, 2048);
+std::string quote_session_log(client::Session& peer, JobId job) {
+  std::string quoted;
+  const std::string output = client::last_output(peer, job, std::nullopt, 2048);
   for (const std::string_view line : split(output, '\n'))
-    if (!trimmed(line).empty()) message.append("\n  | ").append(trimmed(line));
-  return {Code::not_found, message};
+    if (!trimmed(line).empty()) quoted.append("\n  | ").append(trimmed(line));
+  return quoted;
+}
+
+Error early_end(client::Session& peer, const wire::JobSummary& job) {
+  return {Code::not_found, "the session (" + name_of_job(job.id) +
+                               ") has ended: " + client::outcome_words(*job.outcome) +
+                               quote_session_log(peer, job.id)};
 }
 
 /// ssh never half-closes its transport, so the end of one direction is the end of both.
@@ -142,6 +147,20 @@ Result<SessionLogin> await_session(client::Session& peer, JobId id, const std::s
                "the session keeps starting. Run 'gpl dev' again to wait for it, or end it with "
                "'gpl cancel " +
                    std::to_string(id.value) + "'"};
+}
+
+Status check_login(client::Session& peer, JobId job, const SshEntry& entry,
+                   const client::Voice& voice) {
+  if (entry.test(true).ok()) return success();
+  const Status plain = entry.test(false);
+  const std::string log = quote_session_log(peer, job);
+  if (!plain.ok()) return Error{Code::io, plain.error().message + log};
+  const std::string warning =
+      "warning: a login with a terminal failed. Editors and 'ssh -T' work. In a container, root's "
+      "sshd needs the capability AUDIT_WRITE" +
+      log;
+  for (const std::string_view line : split(warning, '\n')) voice.complain(line);
+  return success();
 }
 
 Error proxy_to_session(client::Session& peer, JobId job, const config::Folders& folders,

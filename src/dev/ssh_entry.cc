@@ -95,12 +95,14 @@ Status SshEntry::write(JobId job, const SessionLogin& login, const std::string& 
                          "\n"));
 }
 
-Status SshEntry::test() const {
+Status SshEntry::test(bool with_terminal) const {
+  std::vector<std::string> login = command("true");
+  if (with_terminal) *std::find(login.begin(), login.end(), "-T") = "-tt";
   const Result<posix::Fd> input = posix::make_stream_file();
   const Result<posix::Fd> output = input.ok() ? posix::make_stream_file() : input.error();
   if (!output.ok()) return output.error();
   const auto ssh = posix::ForegroundProcess::start(
-      command("true"), {input.value().get(), output.value().get(), output.value().get()});
+      login, {input.value().get(), output.value().get(), output.value().get()});
   if (!ssh.ok()) return ssh.error();
   const std::optional<int> code = ssh.value()->wait_for(seconds(120));
   if (code == 0) return success();

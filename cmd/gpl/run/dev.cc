@@ -118,17 +118,21 @@ std::string named_peers(const ParsedOptions& options) {
 }
 
 int announce_session(Call& call, JobId id, const dev::SshEntry& entry,
-                     const dev::SessionLogin& login) {
+                     const dev::SessionLogin& login, bool is_new) {
   const std::string number = std::to_string(id.value);
   if (!login.warning.empty()) complain("warning: " + login.warning);
   Status usable = entry.write(id, login, named_peers(call.options));
-  if (usable.ok()) usable = entry.test();
+  if (usable.ok()) usable = dev::check_login(*call.session, id, entry, call.voice);
   const Result<wire::JobSummary> job =
       usable.ok() ? dev::describe_job(*call.session, id) : usable.error();
   if (!job.ok()) {
-    complain("cannot log in to the session: " + job.error().message + "\n'gpl logs " + number +
-             "' shows the messages of its sshd, and 'gpl cancel " + number + "' ends it");
-    return 1;
+    // An older session may have running programs.
+    const bool is_cancelled =
+        is_new && !usable.ok() && call.session->do_it(wire::CancelJob{id, {}}).ok();
+    const std::string state =
+        is_cancelled ? name_of_job(id) + " is cancelled" : "'gpl cancel " + number + "' ends it";
+    return complain_of(
+        {Code::io, "cannot log in to the session: " + job.error().message + "\n" + state}, 1);
   }
   const bool is_included = entry.ensure_included(call.options.has("edit-ssh-config"), call.voice);
   call.voice.say(entry.host() + " is ready on " + in_words(job.value().where) +
@@ -208,7 +212,7 @@ int develop(Call& call) {
       call.session->connected())
     return develop(call);
   if (!login.ok()) return complain_of_answer(login.error(), *call.session);
-  const int code = announce_session(call, job.value().id, entry, login.value());
+  const int code = announce_session(call, job.value().id, entry, login.value(), is_new);
   return code == 0 && call.options.has("sync")
              ? sync_session(call, job.value(), entry, around.value())
              : code;

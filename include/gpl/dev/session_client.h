@@ -22,6 +22,11 @@ Result<std::optional<JobId>> find_session(client::Session& peer, const std::stri
 Result<SessionLogin> await_session(client::Session& peer, JobId job, const std::string& public_key,
                                    const client::Voice& voice);
 
+/// Logs in, and warns if that works only without a terminal. An error has the messages of ssh and
+/// of the session's sshd.
+Status check_login(client::Session& peer, JobId job, const SshEntry& entry,
+                   const client::Voice& voice);
+
 /// ssh's ProxyCommand: connects standard input and output to the session's sshd. It ends the
 /// process when either side closes, and returns only on failure.
 Error proxy_to_session(client::Session& peer, JobId job, const config::Folders& folders,

@@ -39,7 +39,7 @@ class SshEntry {
   /// `peers` is the value of --peers, or "".
   Status write(JobId job, const SessionLogin& login, const std::string& peers) const;
   /// Logs in once. An error has ssh's message.
-  Status test() const;
+  Status test(bool with_terminal) const;
 
   /// Returns whether ~/.ssh/config includes the entries. It adds the line if `is_allowed`, or if
   /// the user agrees on the terminal. A refusal is remembered.
