@@ -103,7 +103,7 @@ array fails to start during the wait, *sbatch* cancels the others.
 *--test-only* can underestimate the quota that *--exclusive* needs on several nodes. Inside a
 job that is not isolated, it checks the quota of the worker's account.
 
-Warnings go to stderr. With *--parsable*, they are omitted if stderr and stdout are the same
+Warnings go to stderr. They are omitted if stderr and stdout are the same
 pipe, because a tool would read them as the job ID.
 
 A job that no machine is large enough for is refused, unless you pass gpl's own
@@ -130,7 +130,7 @@ A job on several nodes has neither standard input nor a terminal. *srun* then re
 # JOB IDS AND STATES
 
 A job ID is gpl's job number, and the commands also apply to jobs from *gpl run*. *7\_3* and
-*7000003* are task 3 of job 7, and *7\_[0-2,5]* names several tasks. The commands take no step IDs.
+*7000003* are task 3 of job 7, and *7\_[0-2,5]* names several tasks. Only *sacct* takes step IDs.
 A command takes at most 50,000 IDs.
 
 [[ *State*
@@ -168,6 +168,8 @@ Control characters in values are escaped. A column is at most 10,000 characters 
 # SQUEUE
 
 *squeue* lists unfinished jobs. With *-t*, it also knows those that ended within 5 minutes.
+If the cluster is unreachable, its error starts with Slurm's "Unable to contact slurm
+controller" line.
 
 Filters
 	*-j*, *-u*, *--me*, *-n*, *-t*, *-p*, *-A*, *-w*
@@ -193,7 +195,8 @@ Start times are not estimated. *gpl explain* gives a more precise reason for wai
 # SACCT
 
 *sacct* lists the jobs in the cluster's history, by default those since midnight. It prints
-the latest attempt of each job or task, and no steps, as Slurm does with *-X*.
+the latest attempt of each job or task, and no steps, as Slurm does with *-X*. A step
+such as *-j 7.0* therefore matches nothing, and *7.batch* is refused.
 
 Filters
 	*-j*, *-u*, *-a*, *--name*, *-s*, *-r*, *-A*, *-N*, *-S*, *-E*
@@ -205,12 +208,13 @@ Fields
 	Account, AllocCPUS, AllocTRES, Cluster, Comment, Elapsed, ElapsedRaw, Eligible, End,
 	ExitCode, JobID, JobIDRaw, JobName, MaxRSS, NCPUS, NNodes, NodeList, NTasks, Partition,
 	Priority, QOS, Reason, ReqCPUS, ReqMem, ReqTRES, Restarts, Start, State, StdErr, StdOut,
-	Submit, SystemComment, Timelimit, User, WorkDir
+	Submit, SystemComment, Timelimit, TotalCPU, User, WorkDir
 
 SystemComment explains why a job could not start or was lost. AveCPU, AveRSS and MaxVMSize
 are fields of steps, and are empty.
 
-MaxRSS is the job's peak memory on one node, including earlier attempts there. It is empty
+MaxRSS is the job's peak memory on one node, including earlier attempts there. TotalCPU
+is the CPU time of all its nodes and attempts, in whole seconds. Both are empty
 for the tasks of an array, and if a node of the job is unreachable.
 
 The times of an array's ended tasks come from their workers. They are Unknown or INVALID for
@@ -233,7 +237,8 @@ Output
 Fields of *-O*, with their letters for *-o* and *-S*
 	AllocMem, Available (a), CPUs (c), CPUsState (C), DefaultTime (L), Disk (d), Features (f),
 	Gres (G), GresUsed, Groups (g), Memory (m), NodeAI (A), NodeAIOT (F), NodeHost (n),
-	NodeList (N), Nodes (D), OverSubscribe (h), Partition (P), PartitionName (R), Reason (E),
+	NodeList (N), Nodes (D), OverSubscribe (h), Partition (P), PartitionName (R),
+	PriorityTier (p), Reason (E),
 	Root (r), Size (s), SocketCoreThread (z), StateCompact (t), StateLong (T), Time (l),
 	TimeStamp (H), User (u), Weight (w)
 

@@ -112,7 +112,7 @@ def test_an_option_overrides_a_directive_that_sets_the_same_amount(user):
             ("--mem=8G", "--mem-per-cpu=1G", "N/A 1 1G")]:
         write_program(user.work / "job", f"#SBATCH -H --parsable {directives}\ntrue")
         assert shell(user, f"squeue -h -o '%b %C %m' -j $(sbatch --allow-pending {options} job)").strip() == expected
-    assert "GPU options disagree" in shell(user, "sbatch -H --allow-pending -G2 --gres=gpu:1 --wrap true 2>&1")
+    assert "GPU options disagree" in shell(user, "sbatch -H --allow-pending -G2 --gres=gpu:1 --wrap true 2>&1 >id")
 
 
 def test_directives_that_an_older_srun_would_ignore_need_level_4(gpl):

@@ -361,7 +361,9 @@ constexpr JobField table[] = {
     {{'b', "tres-per-node gres", "TRES_PER_NODE"}, "", 0, details, gres},
     {{0, "tres-alloc tres", "TRES_ALLOC"}, "AllocTRES", 10, details, allocated_tres},
     {{}, "ReqTRES", 10, details, [](Row r, Dialect d) { return tres(r, d, requested_cpus(r)); }},
-    {{}, "MaxRSS", 10, JobField::Needs::memory, peak_memory},
+    {{}, "MaxRSS", 10, JobField::Needs::usage, peak_memory},
+    {{}, "TotalCPU", 10, JobField::Needs::usage,
+     [](Row r, Dialect d) { return duration(r.cpu_time, d, ""); }},
     // Slurm fills these only in the lines of job steps.
     {{}, "AveRSS MaxVMSize AveCPU", 10, nothing, [](Row, Dialect) { return std::string(); }},
     {{'o', "command", "COMMAND"}, "", 0, details, command},

@@ -16,7 +16,7 @@ enum class Dialect : std::uint8_t { squeue, sacct, scontrol, sort };
 /// A field of squeue, sacct and `scontrol show job`.
 struct JobField {
   /// The data that must be requested for it.
-  enum class Needs : std::uint8_t { nothing, details, times, memory };
+  enum class Needs : std::uint8_t { nothing, details, times, usage };
   FieldName name;                ///< in squeue
   std::string_view sacct_names;  ///< separated by spaces; each is also a header
   int sacct_width;               ///< negative: aligned to the left

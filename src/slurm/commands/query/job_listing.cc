@@ -95,7 +95,8 @@ Result<std::optional<std::string>> represented_user(client::Session& session) {
 
 }  // namespace
 
-Result<std::vector<JobReference>> parse_job_references(const std::vector<std::string>& arguments) {
+Result<std::vector<JobReference>> parse_job_references(const std::vector<std::string>& arguments,
+                                                       bool allows_steps) {
   std::vector<JobReference> references;
   for (const std::string& argument : arguments) {
     TextCursor in(trimmed(argument));
@@ -105,6 +106,10 @@ Result<std::vector<JobReference>> parse_job_references(const std::vector<std::st
         return in_brackets || (c != ',' && !is_whitespace(c));
       });
       std::optional<JobReference> reference = parse_job_reference(text);
+      if (const std::size_t dot = text.find('.');
+          allows_steps && dot != text.npos && parse_job_reference(text.substr(0, dot)) &&
+          number_in<std::uint32_t>(text.substr(dot + 1)).has_value())
+        reference = JobReference{std::string(text), JobId{0}};
       if (!reference) return Error{Code::invalid, std::string(text)};
       references.push_back(*std::move(reference));
       in.take_while([](char c) { return c == ',' || is_whitespace(c); });

@@ -25,8 +25,10 @@ struct JobReference {
   JobId job = {};
   std::vector<TaskRange> tasks = {};  ///< ascending; empty: the whole job
 };
-/// Each argument may list several IDs. The error's message is the invalid ID.
-Result<std::vector<JobReference>> parse_job_references(const std::vector<std::string>& arguments);
+/// Each argument may list several IDs. The error's message is the invalid ID. With `allows_steps`,
+/// a numbered step such as 7.0 is valid. It matches nothing, because steps are not recorded.
+Result<std::vector<JobReference>> parse_job_references(const std::vector<std::string>& arguments,
+                                                       bool allows_steps = false);
 
 struct SlurmState {
   std::string_view name;
@@ -49,6 +51,7 @@ struct JobRow {
   // Set by add_job_usage.
   std::optional<std::uint64_t> exclusive_cpus = {};  ///< on all of its nodes together
   std::optional<std::uint64_t> peak_memory_bytes = {};
+  std::optional<Duration> cpu_time = {};
 
   bool is_exclusive() const { return job->details && job->details->cpus == 0; }
   bool is_pending() const { return status->phase == wire::QueueTasks::Phase::waiting; }

@@ -44,23 +44,26 @@ std::optional<std::uint64_t> exclusive_cpus_of(const JobRow& row, const JobMeasu
   return total;
 }
 
-std::optional<std::uint64_t> peak_memory_of(const JobRow& row, const JobMeasurements& measured) {
+void set_measured_usage(JobRow& row, const JobMeasurements& measured) {
   std::optional<std::uint64_t> peak;
+  std::uint64_t cpu_ms = 0;
   for (const std::string& node : row.status->peers) {
     const auto record = measured.find({row.job->id, node});
-    if (record == measured.end()) return std::nullopt;
+    if (record == measured.end()) return;
+    cpu_ms += record->second.totals.cpu_ms;
     peak = std::max(peak, record->second.totals.peak_memory_bytes);
   }
-  return peak;
+  row.peak_memory_bytes = peak;
+  row.cpu_time = milliseconds(static_cast<std::int64_t>(cpu_ms));
 }
 
 }  // namespace
 
-Status add_job_usage(client::Session& session, std::vector<JobRow>& rows, bool needs_memory) {
+Status add_job_usage(client::Session& session, std::vector<JobRow>& rows, bool needs_usage) {
   std::vector<JobId> jobs;
   for (const JobRow& row : rows) {
     if (row.status->peers.empty() || (!jobs.empty() && jobs.back() == row.job->id)) continue;
-    if ((needs_memory && !row.job->is_array) || (row.is_exclusive() && row.has_ended()))
+    if ((needs_usage && !row.job->is_array) || (row.is_exclusive() && row.has_ended()))
       jobs.push_back(row.job->id);
   }
   const Result<JobMeasurements> measured = fetch_measurements(session, jobs);
@@ -75,9 +78,8 @@ Status add_job_usage(client::Session& session, std::vector<JobRow>& rows, bool n
   for (JobRow& row : rows) {
     if (row.status->peers.empty()) continue;
     if (row.is_exclusive()) row.exclusive_cpus = exclusive_cpus_of(row, measured.value(), offered);
-    // A worker records one peak for all tasks of an array.
-    if (needs_memory && !row.job->is_array)
-      row.peak_memory_bytes = peak_memory_of(row, measured.value());
+    // A worker keeps one record for all tasks of an array.
+    if (needs_usage && !row.job->is_array) set_measured_usage(row, measured.value());
   }
   return success();
 }

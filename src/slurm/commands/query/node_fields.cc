@@ -120,6 +120,7 @@ constexpr NodeField table[] = {
     {{'h', "oversubscribe", "OVERSUBSCRIBE"}, false, [](Row) { return std::string("NO"); }},
     {{'g', "groups", "GROUPS"}, false, [](Row) { return std::string("all"); }},
     {{'d', "disk", "TMP_DISK"}, false, [](Row) { return std::string("0"); }},
+    {{'p', "prioritytier", "PRIO_TIER"}, false, [](Row) { return std::string("1"); }},
     {{'w', "weight", "WEIGHT"}, false, [](Row) { return std::string("1"); }},
     {{'f', "features", "AVAIL_FEATURES"}, false, [](Row) { return std::string("(null)"); }},
     // For scontrol. --Format cannot name a field with a colon.

@@ -132,7 +132,7 @@ Result<int> sacct(const cli::ParsedOptions& options) {
     filters.values["me"] = {};
   const Result<RowFilter> matches = row_filter(filters);
   if (!matches.ok()) return matches.error();
-  const auto references = parse_job_references(options.all("jobs"));
+  const auto references = parse_job_references(options.all("jobs"), true);
   if (!references.ok())
     return Error{Code::invalid, "Bad job/step specified: " + references.error().message};
 
@@ -146,8 +146,8 @@ Result<int> sacct(const cli::ParsedOptions& options) {
   std::erase_if(rows, [&](const JobRow& row) {
     return !window.value().contains(row) || !matches.value()(row);
   });
-  const bool needs_memory = any_field_needs(layout.value().columns, JobField::Needs::memory);
-  if (Status added = add_job_usage(listing.value().session(), rows, needs_memory); !added.ok())
+  const bool needs_usage = any_field_needs(layout.value().columns, JobField::Needs::usage);
+  if (Status added = add_job_usage(listing.value().session(), rows, needs_usage); !added.ok())
     return added.error();
   if (options.has("array"))
     for (JobRow& row : rows) row.is_group = false;

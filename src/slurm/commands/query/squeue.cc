@@ -79,7 +79,13 @@ Result<int> squeue(const cli::ParsedOptions& options) {
   request.details = any_field_needs(layout.value().columns, JobField::Needs::details) ||
                     any_field_needs(keys.value(), JobField::Needs::details);
   Result<JobListing> listing = JobListing::fetch(references.value(), request);
-  if (!listing.ok()) return listing.error();
+  if (!listing.ok()) {
+    const Error& error = listing.error();
+    if (error.code == Code::invalid || error.code == Code::unsupported) return error;
+    // After any other first line, JupyterHub's batchspawner takes the job to have ended.
+    fail_plainly("slurm_load_jobs error: Unable to contact slurm controller (connect failure)");
+    return error;
+  }
   if (const auto& named = listing.value().references();
       named.size() == 1 && listing.value().rows_of({"", named.front().job}).empty())
     return fail_plainly("slurm_load_jobs error: Invalid job id specified");

@@ -137,7 +137,7 @@ int queue_batch_job(slurm::InPlaceJob job) {
   const bool is_parsable = take_option(job.options, "parsable").has_value();
   const bool waits = take_option(job.options, "wait").has_value();
   const bool is_quiet = last_value(job.options, "quiet").has_value();
-  if (is_parsable && is_stderr_read_with_stdout()) job.options.push_back({"quiet", ""});
+  if (is_stderr_read_with_stdout()) job.options.push_back({"quiet", ""});
   const auto submit = [&](client::Session& session, client::Submission& submission,
                           const client::Voice& voice) {
     const Result<JobId> id = client::submit_detached(session, submission, voice);
