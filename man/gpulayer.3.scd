@@ -512,6 +512,10 @@ In the task and in _.hydra/hydra.yaml_, *hydra.runtime.cwd*, *hydra.runtime.outp
 *hydra.sweep.dir* are paths in the job's copy. Derive output paths from these. Custom
 resolvers and callbacks are copied to the worker, where *on_job_start* and *on_job_end* run.
 
+In the task, *sys.argv* has the overrides of that run and no *--multirun*, so the ranks that
+Lightning starts join the run. A run cannot start another sweep of its own script with
+this launcher.
+
 # ENVIRONMENT
 
 *GPL_PROGRAM*

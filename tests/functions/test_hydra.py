@@ -143,3 +143,26 @@ def test_hydra_finds_the_installed_launcher_which_needs_no_cluster(run, source):
     said = sweep(with_project(run), "lr=1,2", f"hydra.launcher.no_stage={source == 'wheel'}",
                  python=venv / "bin/python")
     assert "returned [0.5, 0.25]" in said and len(list(run.work.glob("multirun/*/*/*/train.log"))) == 2
+
+
+RANKS = """
+import os, subprocess, sys, hydra
+hydra.version.VersionBase.set_instance = None  # Hydra 1.4 has removed it.
+
+@hydra.main(version_base=None, config_path="conf")
+def main(config):
+    print(f"rank {os.environ.get('LOCAL_RANK', 0)} of job {os.environ['GPL_JOB_ID']}: {config.lr}", flush=True)
+    if "LOCAL_RANK" not in os.environ and os.environ["GPL_JOB_ID"] == "1":
+        for more in "hydra.run.dir=.", "hydra.mode=MULTIRUN":
+            subprocess.run([sys.executable, *sys.argv, more], env=dict(os.environ, LOCAL_RANK="1"))
+
+if __name__ == "__main__":
+    main()
+"""
+
+
+def test_a_rank_that_is_started_from_sys_argv_joins_its_run(laptop):
+    (laptop.work / "train.py").write_text(RANKS)
+    said = sweep(laptop, "lr=5,6", "--config-name", "config")
+    assert "rank 1 of job 1: 5" in said and "has started the sweep again" in said
+    assert laptop("status", "3").returncode != 0

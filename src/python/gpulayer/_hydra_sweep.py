@@ -6,6 +6,7 @@ import copy
 import logging
 import os
 import re
+import sys
 from typing import Any, Sequence
 
 from hydra import version
@@ -84,10 +85,13 @@ def _format_job(future: Future[Any]) -> str:
 
 def launch(context: Any, function: Any, config: Any, batch: Sequence[Sequence[str]], first: int) -> list[JobReturn]:
     """Run each list of overrides, and wait for all. Ctrl-C or a rejected job cancels the unfinished runs."""
+    if os.environ.get(_hydra_task.RUNNING_SCRIPT) == os.path.realpath(sys.argv[0]):
+        raise CompactHydraException("gpl: a run of this sweep has started the sweep again, which could submit jobs "
+                                    "without end. Start further ranks with the run's sys.argv")
     setup_globals()
     configure_log(config.hydra.hydra_logging, config.hydra.verbose)
     root = _program.describe(True).folder
-    application = _hydra_task.Application(context, function, root)
+    application = _hydra_task.Application(context, function, root, config)
     runs = [_Run(context.config_loader.load_sweep_config(config, list(overrides)), number, root)
             for number, overrides in enumerate(batch, first)]
     _log.info("Launching %d jobs with gpl", len(runs))

@@ -6,15 +6,16 @@ import inspect
 import logging
 import os
 import sys
-from typing import Any, Sequence
+from typing import Any, Iterator, Sequence
 
+from hydra import version
 from hydra._internal.config_search_path_impl import ConfigSearchPathImpl
 from hydra._internal.hydra import Hydra
 from hydra.core.global_hydra import GlobalHydra
 from hydra.core.plugins import Plugins
+from hydra.core.singleton import Singleton
 from hydra.core.utils import JobRuntime, JobStatus, run_job, setup_globals
 from hydra.types import HydraContext
-from hydra.version import VersionBase
 from omegaconf import OmegaConf, read_write
 from omegaconf.basecontainer import BaseContainer
 
@@ -24,6 +25,8 @@ from ._errors import Error, SerializationError
 # The scan executes each plugin's module again. A configuration that was loaded before it would have outdated classes,
 # and the task could not pickle it.
 Plugins.instance()
+
+RUNNING_SCRIPT = "GPULAYER_HYDRA_SCRIPT"  # The variable that identifies the processes of a run.
 
 
 def _find_wrapper(function: Any) -> tuple[Any, int]:
@@ -49,14 +52,32 @@ def _custom_resolvers() -> dict[str, tuple[bytes, bool]]:
     return found
 
 
+def _overrides_of(config: Any) -> list[str]:
+    given: Any = OmegaConf.to_container(config.hydra.overrides)  # Interpolations stay as they were typed.
+    return [each for each in given["hydra"] + given["task"] if not each.startswith("hydra.mode=")]
+
+
+def _flags_of(sweep: Any) -> list[str] | None:
+    """Return the arguments that all runs share, such as --config-name. None if the sweep is not from a command line."""
+    overrides = set(_overrides_of(sweep))
+    if not overrides.issubset(sys.argv):
+        return None
+    return [word for word in sys.argv[1:] if word not in overrides and word != "-m"
+            and not "--multirun".startswith(word) and not word.startswith("hydra.mode=")]
+
+
 class Application:
     """The task function and Hydra's global state. It is created in the caller, whose job directory is `root`."""
 
-    def __init__(self, context: Any, function: Any, root: str) -> None:
+    _flags: list[str] | None = None  # A caller with gpl 0.3.0 sends none.
+
+    def __init__(self, context: Any, function: Any, root: str, sweep: Any) -> None:
+        self._flags = _flags_of(sweep)
         wrapper, self._depth = _find_wrapper(function)
         self._wrapper = _pickling.dumps(wrapper, "the task function")
         self._callbacks, self._resolvers = context.callbacks, _custom_resolvers()
-        self._name, self._version = JobRuntime.instance().get("name"), VersionBase.instance()
+        base = getattr(version, "VersionBase", None)  # Hydra 1.4 deprecates version_base.
+        self._name, self._version = JobRuntime.instance().get("name"), base() if base else None
         self._root = root
         self._search_path = [(each.provider, each.path) for each in context.config_loader.get_search_path().get_path()]
 
@@ -67,7 +88,8 @@ class Application:
         except SystemExit:
             raise Error("the script exited while the worker imported it. Move the call of the Hydra application under "
                         '`if __name__ == "__main__":`') from None
-        VersionBase.set_instance(self._version)
+        if self._version is not None:
+            Singleton._instances[type(self._version)] = self._version
         setup_globals()
         for name, (data, is_cached) in self._resolvers.items():
             if not OmegaConf.has_resolver(name) or name in _received_resolvers:
@@ -83,6 +105,27 @@ class Application:
         for _ in range(self._depth):
             function = function.__wrapped__
         return function, HydraContext(config_loader=loader, callbacks=self._callbacks)
+
+    @contextlib.contextmanager
+    def as_single_run(self, config: Any) -> Iterator[None]:
+        """Make sys.argv describe this run instead of the sweep, because Lightning starts its other ranks from it."""
+        arguments, number = sys.argv[1:], config.hydra.job.num
+        if self._flags is not None:
+            sys.argv[1:] = [*self._flags, *_overrides_of(config), "hydra.mode=RUN",
+                            f"hydra.job.num={number}", f"hydra.job.id={number}"]
+        # Those processes need the launcher's plugin, which the job's environment may lack.
+        path, site = os.environ.get("PYTHONPATH"), os.path.dirname(os.path.dirname(__file__))
+        os.environ["PYTHONPATH"] = f"{path}:{site}" if path else site
+        os.environ[RUNNING_SCRIPT] = os.path.realpath(sys.argv[0])
+        try:
+            yield
+        finally:
+            sys.argv[1:] = arguments
+            os.environ.pop(RUNNING_SCRIPT, None)
+            if path is None:
+                os.environ.pop("PYTHONPATH", None)
+            else:
+                os.environ["PYTHONPATH"] = path
 
 
 _received_resolvers: set[str] = set()  # A warm interpreter has those of an earlier sweep.
@@ -105,8 +148,9 @@ def hydra_run(application: Application, pickled_config: bytes, directory: _run_d
             print(f"gpl: warning: the configuration refers to ${name}, which this job does not inherit. "
                   f"Add 'hydra.launcher.env=[{name}]'", file=sys.stderr)
     try:
-        outcome = run_job(task_function=function, config=config, job_dir_key="hydra.sweep.dir",
-                          job_subdir_key="hydra.sweep.subdir", hydra_context=context)
+        with application.as_single_run(config):
+            outcome = run_job(task_function=function, config=config, job_dir_key="hydra.sweep.dir",
+                              job_subdir_key="hydra.sweep.subdir", hydra_context=context)
     finally:
         # An open log file would keep the interpreter from being reused.
         for handler in logging.root.handlers[:]:
