@@ -11,7 +11,7 @@ gpl-python - install the gpulayer Python package
 # DESCRIPTION
 
 The *gpl* binary contains the Python package *gpulayer*(3). Install it on the machine that
-makes the calls. Workers use their own copy.
+makes the calls. Workers use their own copy. The package needs Python 3.8 or newer.
 
 # OPTIONS
 

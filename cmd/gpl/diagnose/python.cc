@@ -57,6 +57,16 @@ Result<std::string> site_to_install_in() {
   return std::string(trimmed(python.out()));
 }
 
+/// The Hydra plugin would also break every Hydra program of an older Python.
+Status install_if_supported(const std::string& site) {
+  for (const char* version : {"2.7", "3.4", "3.5", "3.6", "3.7"})
+    if (site.ends_with(joined({"/python", version, "/site-packages"}, "")))
+      return Error{Code::unsupported,
+                   "gpulayer needs Python 3.8 or newer, so it cannot be installed in " + site +
+                       ". Activate a newer environment"};
+  return python::install_package(site);
+}
+
 int query_call(const Call& call, const std::string& option) {
   const std::string name = call.options.last(option);
   const bool is_local = option == "result" && name.starts_with('L');
@@ -88,7 +98,7 @@ int python_package(Call& call) {
     return site.ok() ? print(site.value() + "\n") : complain_for("python", site.error(), 1);
   }
   const Result<std::string> site = site_to_install_in();
-  const Status installed = site.ok() ? python::install_package(site.value()) : site.error();
+  const Status installed = site.ok() ? install_if_supported(site.value()) : site.error();
   if (!installed.ok()) return complain_for("python", installed.error(), 1);
   call.voice.say("installed gpulayer in " + site.value());
   return 0;

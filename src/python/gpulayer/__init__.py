@@ -15,6 +15,11 @@
     model = Model.remote(path)  # an instance on a worker
     model.predict.remote(x)     # its methods have remote, submit, map and stream
 """
+import sys as _sys
+
+if _sys.hexversion < 0x03080000:  # The other modules would raise a SyntaxError.
+    raise ImportError("gpulayer needs Python 3.8 or newer, but %s is %s" % (_sys.executable, _sys.version.split()[0]))
+
 from ._actors import Actor, ActorBase, ActorMethod, actor
 from ._annotations import method
 from ._commands import Job, devices, job, run
