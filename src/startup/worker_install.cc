@@ -187,6 +187,12 @@ Status enable_lingering() {
                    shell_words({"loginctl", "enable-linger", user})};
 }
 
+/// systemd's services do not keep a WSL distribution running.
+bool runs_under_wsl() { return ::access("/run/WSL", F_OK) == 0; }
+constexpr const char* wsl_lifetime =
+    "WSL stops the worker and its jobs soon after its last terminal closes, and does not start "
+    "with Windows. Keep a terminal open, or let Windows run 'wsl --exec sleep infinity' at logon";
+
 Status install(cli::ParsedOptions options, std::span<const cli::OptionRow> rows) {
   const Result<config::Folders> folders = cli::own_folders();
   if (!folders.ok()) return folders.error();
@@ -222,6 +228,7 @@ Status install(cli::ParsedOptions options, std::span<const cli::OptionRow> rows)
     cli::complain(std::string("the worker is running, and starts ") +
                   (registration.is_systemd ? "at boot" : "when you log in") +
                   ". 'gpl worker uninstall' undoes this");
+  if (runs_under_wsl()) cli::complain(std::string("warning: ") + wsl_lifetime);
   return lingers;
 }
 
@@ -288,6 +295,7 @@ std::string describe_logout(const std::vector<std::string>& arguments) {
 }
 
 std::string describe_persistence(const config::Folders& folders) {
+  if (runs_under_wsl()) return wsl_lifetime;
   if (config::uses_system_worker(folders))
     return ask_manager({"systemctl", "is-enabled", "gpl-worker"}).out == "enabled"
                ? "the system worker survives logout and reboot"
