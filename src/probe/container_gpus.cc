@@ -30,12 +30,12 @@ ContainerGpus nvidia_gpus(ContainerRuntime runtime, const std::vector<DeviceChoi
                           const std::vector<Accelerator>& cards) {
   if (is_apptainer_like(runtime)) return {all_nvidia_options(runtime), std::nullopt};
   if (is_wsl()) return {all_nvidia_options(runtime), OtherCards::accessible};
-  const bool is_podman = runtime == ContainerRuntime::podman;
+  const bool by_cdi = uses_cdi(runtime);
   std::vector<std::string> names;
   for (const DeviceChoice& choice : chosen) {
     const std::string& uuid =
         choice.slice.empty() ? find_device(cards, choice)->uuid : choice.slice;
-    if (!uuid.empty() && (!is_podman || cdi_mentions(uuid)))
+    if (!uuid.empty() && (!by_cdi || cdi_mentions(uuid)))
       names.push_back(uuid);
     else if (choice.slice.empty())
       names.push_back(std::to_string(choice.index));
@@ -43,7 +43,7 @@ ContainerGpus nvidia_gpus(ContainerRuntime runtime, const std::vector<DeviceChoi
       return {all_nvidia_options(runtime), OtherCards::accessible};
   }
   // Docker reads the value as CSV, so a list needs the quotes.
-  if (!is_podman) return {{"--gpus=\"device=" + joined(names, ",") + "\""}, OtherCards::hidden};
+  if (!by_cdi) return {{"--gpus=\"device=" + joined(names, ",") + "\""}, OtherCards::hidden};
   for (std::string& name : names) name.insert(0, "--device=nvidia.com/gpu=");
   return {std::move(names), OtherCards::hidden};
 }
@@ -75,8 +75,23 @@ ContainerGpus container_gpus(ContainerRuntime runtime, const std::vector<DeviceC
   return kind == AcceleratorKind::rocm ? ContainerGpus{{"--rocm"}, std::nullopt} : ContainerGpus();
 }
 
+bool uses_cdi(ContainerRuntime runtime) {
+  if (runtime != ContainerRuntime::docker) return runtime == ContainerRuntime::podman;
+  const posix::Command hook{{"nvidia-container-runtime-hook"}, own_environment(), "/"};
+  if (posix::find_program(hook).failure.errno_value != 0) return true;
+  // In CDI mode the hook rejects --gpus. NVIDIA's runtime, as Docker's default, replaces the hook.
+  const auto settings = [](const std::string& path) {
+    std::string text = sysfs_word(SystemRoot(), path);
+    std::erase_if(text, [](char c) { return c == ' ' || c == '\t' || c == '"' || c == '\''; });
+    return text;
+  };
+  return settings("/etc/nvidia-container-runtime/config.toml").find("\nmode=cdi") !=
+             std::string::npos &&
+         settings("/etc/docker/daemon.json").find("default-runtime:nvidia") == std::string::npos;
+}
+
 std::vector<std::string> all_nvidia_options(ContainerRuntime runtime) {
-  if (runtime == ContainerRuntime::podman) return {"--device=nvidia.com/gpu=all"};
+  if (uses_cdi(runtime)) return {"--device=nvidia.com/gpu=all"};
   if (runtime == ContainerRuntime::docker) return {"--gpus=all"};
   // --nv alone does not find the driver of WSL2.
   if (is_wsl() &&

@@ -151,16 +151,20 @@ void check_docker(const RuntimeTrial& trial, RuntimeCheck& check) {
                         : failure_text(info);
   } else if (name != host_name()) {
     check.failure = "its daemon runs on " + printable(name) + ", which lacks this machine's files";
+    if (name == "docker-desktop")
+      check.failure =
+          "Docker Desktop runs containers outside this machine's network. On Linux or in WSL2, "
+          "install Docker Engine or podman";
   } else if (mentions(engine, "rootless")) {
     check.failure = "rootless Docker does not share this machine's network. Use podman";
   }
-  // A container needs an image, so this only looks for the program that --gpus relies on.
-  const posix::Command hook{{"nvidia-container-runtime-hook"}, own_environment(), "/"};
-  if (check.failure.empty() && check.has_tested_cuda &&
-      posix::find_program(hook).failure.errno_value != 0)
+  // A container needs an image, so none is started.
+  if (check.failure.empty() && check.has_tested_cuda && uses_cdi(check.runtime) &&
+      !mentions(trial.run({"info", "--format={{.DiscoveredDevices}}"}).out, "nvidia.com/gpu="))
     check.cuda_failure =
-        "nvidia-container-runtime-hook is missing. Install the NVIDIA Container Toolkit, and "
-        "restart Docker";
+        "nvidia-container-runtime-hook is missing or in CDI mode, and 'docker info' lists no CDI "
+        "device of NVIDIA. Install the NVIDIA Container Toolkit, and restart Docker. CDI needs "
+        "Docker 28.2 and a file from 'nvidia-ctk cdi generate'";
 }
 
 }  // namespace

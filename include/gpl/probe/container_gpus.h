@@ -18,6 +18,10 @@ struct ContainerGpus {
 ContainerGpus container_gpus(ContainerRuntime runtime, const std::vector<DeviceChoice>& chosen,
                              const std::vector<Accelerator>& cards);
 
+/// Whether the runtime gets NVIDIA cards as CDI devices. Docker does where --gpus cannot work.
+/// Reads only files, so that a job's start does not wait for the daemon.
+bool uses_cdi(ContainerRuntime runtime);
+
 /// The options that pass all NVIDIA cards.
 std::vector<std::string> all_nvidia_options(ContainerRuntime runtime);
 
