@@ -8,6 +8,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -46,6 +47,12 @@ struct RefusedBy {
   Hint<3, std::string> cause = {};      ///< the peer's message
   friend bool operator==(const RefusedBy&, const RefusedBy&) = default;
 };
+
+inline bool refuses_permanently(std::span<const RefusedBy> refusals, PeerId peer) {
+  for (const RefusedBy& each : refusals)
+    if (each.peer == peer && !each.until) return true;
+  return false;
+}
 
 /// The latest job that was to build another job's locked environment on a peer.
 struct EnvironmentBuild {

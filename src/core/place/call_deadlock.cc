@@ -70,7 +70,7 @@ class BlockedCluster {
     std::string obstacle;
     for (const PeerId peer : state_.peers()) {
       PeerView view = emptied(state_.view_of(peer));
-      if (std::ranges::count(call.refused_by, RefusedBy{peer, {}}) > 0 ||
+      if (refuses_permanently(call.refused_by, peer) ||
           (view.closed == draining_word && holders_[peer].empty()))
         continue;
       view.closed.clear();

@@ -9,11 +9,6 @@
 
 namespace gpl {
 
-static bool has_refused_permanently(const JobRecord& job, PeerId peer) {
-  return std::ranges::any_of(
-      job.refused_by, [&](const RefusedBy& each) { return each.peer == peer && !each.until; });
-}
-
 std::string peers_without_data(const ClusterState& state, const JobRecord& job) {
   std::vector<std::string> names;
   for (const RefusedBy& each : job.refused_by)
@@ -31,7 +26,7 @@ std::vector<PeerId> possible_data_holders(const ClusterState& state, const JobRe
     if (!needs_files_on_worker(job.description->spec) &&
         (state.find_peer(id)->down_at || !offer.closed.empty()))
       return true;
-    if (has_refused_permanently(job, id) || state.find_peer(id)->is_given_up ||
+    if (refuses_permanently(job.refused_by, id) || state.find_peer(id)->is_given_up ||
         (*offer.ephemeral && !job.may_run_on_ephemeral()) ||
         !has_time_for(offer, job.description->spec.time_limit, now))
       return true;
@@ -78,7 +73,7 @@ bool may_find_data_elsewhere(const ClusterState& state, const JobRecord& job, In
 
 bool is_last_resort(const ClusterState& state, const JobRecord& job, PeerId peer, Instant now) {
   // A job returns to a peer without its program also if a quota keeps it from the others.
-  return has_refused_permanently(job, peer) &&
+  return refuses_permanently(job.refused_by, peer) &&
          (!missing_program(job).empty() || possible_data_holders(state, job, now).empty());
 }
 

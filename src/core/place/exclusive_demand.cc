@@ -19,7 +19,7 @@ ResourceAmounts least_demand_of(const ClusterState& state, const JobDescription&
   if (!*job.requirement.is_exclusive) return demand_of(job);
   std::multimap<int, PeerId> by_size;
   for (const PeerId id : state.peers())
-    if (std::ranges::count(refusals, RefusedBy{id, {}}) == 0)
+    if (!refuses_permanently(refusals, id))
       by_size.emplace(state.find_peer(id)->offer.host.cpus, id);
   const Requirement requirement = asked_in_cluster(job.requirement);
   std::uint32_t missing = least_peers(job.shape);

@@ -237,8 +237,7 @@ PassAtWork::Look PassAtWork::look_at_gang(const JobRecord& job, const Gang& gang
     gangs_.back().nodes.push_back({take(job.id, room, allocation), allocation});
     command::PlaceGang::Node& node = gangs_.back().nodes.back();
     node.allocation.is_last_resort =
-        is_gang_array(*job.description) &&
-        std::ranges::count(job.refused_by, RefusedBy{node.peer, {}}) > 0;
+        is_gang_array(*job.description) && refuses_permanently(job.refused_by, node.peer);
   }
   return Look::placed;
 }

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "core/place/card_fitness.h"
+#include "core/place/data_search.h"
 #include "core/state/build_jobs.h"
 #include "core/state/outcome_text.h"
 #include "gpl/core/text.h"
@@ -115,13 +116,14 @@ void ServiceChange::end_replica(const PlacedTasks& placed, const TasksEnd& end) 
     change_.queue_again(part, {});
     return state_.index.touch(job(id));
   }
-  const bool refused_before =
-      worker_data_of(job(id).description->spec).empty() &&
-      std::ranges::count(job(id).refused_by, RefusedBy{placed.peer, {}}) > 0;
+  const bool refused_before = worker_data_of(job(id).description->spec).empty() &&
+                              !lacks_program(end.outcome) &&
+                              refuses_permanently(job(id).refused_by, placed.peer);
   const bool goes_elsewhere = change_.may_begin_elsewhere(part, end) && !refused_before;
   JobRecord& record = change_.write_job(id);
   // The next restart searches again, because the data may return on any machine.
-  if (*placed.allocation.is_last_resort && end.refusal == TasksEnd::Refusal::cannot)
+  if (*placed.allocation.is_last_resort &&
+      (end.refusal == TasksEnd::Refusal::cannot || !missing_program(record).empty()))
     record.refused_by.clear();
   record.ran_on = state_.peers.find(placed.peer)->offer.name;
   if (placed.begun)

@@ -325,9 +325,7 @@ bool StateChange::may_begin_elsewhere(const Part& part, const TasksEnd& end) {
   std::vector<RefusedBy> refused_by = state_.jobs.find(id)->refused_by;
   // A gang comes back to such a peer only for want of others. In an array, another task may have
   // been refused just now, so `is_last_resort` decides.
-  if (state_.jobs.find(id)->gang &&
-      std::count(refused_by.begin(), refused_by.end(), RefusedBy{refuses, {}}) > 0)
-    return false;
+  if (state_.jobs.find(id)->gang && refuses_permanently(refused_by, refuses)) return false;
   std::erase_if(refused_by, [&](const RefusedBy& each) {
     // The pause of another peer is remembered for a while, so that its next one is longer.
     return each.peer == refuses || (each.until && is_due(*each.until, at_) &&

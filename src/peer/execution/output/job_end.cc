@@ -36,12 +36,14 @@ wire::JobEnded end_of(const ClusterState& state, JobId job, std::optional<TaskRa
   wire::JobEnded end{job, std::nullopt, Cancelled{}};
   const JobRecord* record = state.find_job(job);
   if (record != nullptr && record->program_builds->size() > 1)
-    end.warning = "the tasks of " + name_of_job(job) + " ran different builds of " +
-                  record->description->spec.command.front() + " on " +
-                  record->program_builds->begin()->second + " and " +
-                  record->program_builds->rbegin()->second +
-                  ", so their results may differ. Send the program in a conda environment, or "
-                  "choose machines with --on or --label";
+    end.warning =
+        "the tasks of " + name_of_job(job) + " ran different builds of " +
+        (record->description->spec.needs->empty() ? record->description->spec.command.front()
+                                                  : "their programs") +
+        " on " + record->program_builds->begin()->second + " and " +
+        record->program_builds->rbegin()->second +
+        ", so their results may differ. Send the program in a conda environment, or "
+        "choose machines with --on or --label";
   const bool has_a_cause = record != nullptr && record->failed_too_often &&
                            (!tasks || tasks == tasks_of(record->description->shape));
   for (const EndedTasks& ended : state.ended(job, tasks)) {
