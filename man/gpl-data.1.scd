@@ -81,7 +81,7 @@ entries that were unused for 30 days, while all caches exceed *max_cache_size* o
 file system without access times, only writing counts as use.
 
 Nothing of an owner is evicted while that owner has a job or a warm Python interpreter on the
-machine, so the caches can exceed their limit.
+machine, except environments that none of them uses. The caches can therefore exceed their limit.
 
 Local runs have their own directory, _caches/local_ in the state directory. They apply the
 hourly limits when they end. You can delete that directory while no job runs.

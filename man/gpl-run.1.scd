@@ -913,7 +913,8 @@ the job's copy. Without pixi, with *--no-stage* and for functions, gpl runs the 
 as the submitting machine read them, and their scripts do not know their own paths. *--env* overrides the result, and activation cannot
 change which GPUs the job sees.
 
-An environment without Python is uploaded too, and follows the job's Python on PATH. gpl takes the
+An environment without Python is uploaded too, unless *pixi run* would update it first,
+and follows the job's Python on PATH. gpl takes the
 one that *--environment* names, that of *pixi run*, *CONDA_PREFIX*, or the default one of the pixi
 workspace. If *--environment* names a Python environment or is *none*, there is no other. On a
 machine with another platform or an older C library, the job runs without it and gets a warning.

@@ -162,7 +162,10 @@ Status CachedEnvironment::install(const std::string& job_directory,
                          uses_pixi(locked_) ? directory_ + "/" + build_tree : project};
   if (uses_pixi(locked_))
     if (Status made = make_pixi_workspace(project, command.working_folder); !made.ok()) return made;
-  if (!is_quiet && posix::value_in(command.environment, "CUDA_VISIBLE_DEVICES") == "")
+  using Source = probe::LockedPackage::Source;
+  const probe::LockFile& lock = recipe.value().lock;
+  if (!is_quiet && (lock.builds(Source::archive) || lock.builds(Source::directory)) &&
+      posix::value_in(command.environment, "CUDA_VISIBLE_DEVICES") == "")
     (void)posix::write_all(
         STDERR_FILENO,
         "gpl: warning: this build sees no GPU, so a compiled package may omit its GPU code. Many "

@@ -31,9 +31,9 @@ struct LockedPackage {
   std::string name;
   std::string version;  ///< "": dynamic
   Source source = Source::archive;
-  std::string path;  ///< relative to the lock file, or absolute
+  std::string path;         ///< relative to the lock file, or absolute
+  bool has_wheels = false;  ///< or is a conda package
   // Only in uv.lock:
-  bool has_wheels = false;
   std::string archive;  ///< the path of a local wheel or source archive
   Dependencies dependencies;
   std::map<std::string, Dependencies> extras;
@@ -44,6 +44,9 @@ struct LockFile {
   std::vector<LockedPackage> packages;  ///< for all platforms, so a name may occur several times
   bool has_conflicts = false;           ///< some extras or groups exclude each other
   std::string python;                   ///< the versions that the project supports
+
+  /// Whether a package of this kind has to be built.
+  bool builds(LockedPackage::Source source) const;
 };
 
 /// These accept any text, and skip what they do not recognize.

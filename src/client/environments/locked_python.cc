@@ -210,19 +210,14 @@ Result<std::string> take_local_packages(SubmissionRequest& request, const probe:
 std::string take_build_settings(const JobSpec& spec, const probe::LockFile& lock,
                                 LockedEnvironment& locked) {
   using Source = probe::LockedPackage::Source;
-  const auto compiles = [&](Source source) {
-    return std::ranges::any_of(lock.packages, [&](const probe::LockedPackage& package) {
-      return package.source == source && !package.has_wheels;
-    });
-  };
-  if (!compiles(Source::archive) && !compiles(Source::directory)) return "";
+  if (!lock.builds(Source::archive) && !lock.builds(Source::directory)) return "";
   std::string settings;
   for (const auto& [name, value] : spec.env)
     if (config::is_build_setting(name))
       settings.append(name).append("=").append(value).append("\n");
   // uv would reuse the wheel that it compiled with other settings.
   std::erase(locked.options, "--no-cache");
-  if (!settings.empty() && !uses_pixi(locked) && compiles(Source::archive) &&
+  if (!settings.empty() && !uses_pixi(locked) && lock.builds(Source::archive) &&
       std::ranges::count(spec.env, "UV_OFFLINE", &EnvironmentVariable::name) == 0)
     locked.options.emplace_back("--no-cache");
   // The builds of gpl 0.3.0 saw no GPU.
@@ -334,7 +329,7 @@ void warn_of_stale_project(const SubmissionRequest& request, const Voice& voice)
   const auto warn = [&](const std::string& tool) {
     if (!has("--frozen"))
       voice.complain("warning: " + tool +
-                     ".lock does not match the project's dependencies, so the job gets the old "
+                     ".lock seems not to match the project's dependencies, so the job gets the old "
                      "versions. Run '" +
                      tool + " lock'");
   };
@@ -347,7 +342,7 @@ void warn_of_stale_project(const SubmissionRequest& request, const Voice& voice)
                                            pixi_environment_name(*named))
             : probe::read_pixi_environment(request.source, run->environment);
     if (!pixi || (named == nullptr && (std::ranges::count(pixi->tasks, command[run->program]) > 0 ||
-                                       ::access(pixi->root.c_str(), F_OK) != 0)))
+                                       ::access((pixi->root + "/bin/python3").c_str(), F_OK) != 0)))
       return;
     const probe::PixiState state = probe::ask_pixi(pixi->root);
     if (state.is_lock_stale) warn("pixi");

@@ -7,6 +7,7 @@
 #include "gpl/client/upload_check.h"
 #include "gpl/core/locked_environment.h"
 #include "gpl/probe/conda_environment.h"
+#include "gpl/probe/package_queries.h"
 #include "gpl/probe/pixi_project.h"
 
 namespace gpl::client {
@@ -16,9 +17,13 @@ std::string find_active_conda(const std::vector<std::string>& command,
                               const probe::EnvironmentSearch& search) {
   const std::optional<PixiRun> run = read_pixi_run(command);
   const auto pixi = probe::read_pixi_environment(search.folder, run ? run->environment : "default");
-  // The worker's pixi runs a task, and installs for it.
-  if (run)
-    return pixi && std::ranges::count(pixi->tasks, command[run->program]) == 0 ? pixi->root : "";
+  if (run) {
+    // The worker's pixi runs a task or a shell line, and installs a missing program.
+    if (!pixi || std::ranges::count(pixi->tasks, command[run->program]) > 0) return "";
+    const posix::Command program{
+        {command[run->program]}, {"PATH=" + pixi->root + "/bin:" + search.path}, search.folder};
+    return posix::find_program(program).failure.errno_value == 0 ? pixi->root : "";
+  }
   const bool is_chosen = !search.conda_prefix.empty() &&
                          ::access((search.conda_prefix + "/condabin").c_str(), F_OK) != 0;
   return pixi && !is_chosen ? pixi->root : search.conda_prefix;
@@ -54,6 +59,11 @@ void choose_tools(SubmissionRequest& request, bool runs_here, const Voice& voice
   if (earlier && !request.tools)
     voice.complain("warning: the job runs without " + printable(earlier->root) +
                    ", which is gone or has Python now. Pass --environment, or --as-it-was");
+  // An outdated environment must not replace the one that the worker's pixi would install.
+  if (request.tools && !is_named && read_pixi_run(request.job.spec.command))
+    if (const probe::PixiState state = probe::ask_pixi(request.tools->root);
+        state.is_lock_stale || !state.pending.empty())
+      request.tools.reset();
   if (!request.tools) return;
   if (is_named && !earlier) asked.environment.clear();
   request.tools->activation = pixi_activation_of(request.tools->root, search);

@@ -143,6 +143,7 @@ Result<PreparedCalls::Prepared> PreparedCalls::prepare(const std::string& key,
   SubmissionRequest& request = made.value();
   if (has_python) {
     request.python = earlier.mapped().request->python;
+    request.tools = earlier.mapped().request->tools;
     request.job.requirement = earlier.mapped().request->job.requirement;
     request.python_is_settled = true;
   } else {

@@ -33,6 +33,7 @@ exec /usr/bin/env -0
 constexpr const char* pixi_activation_program = R"sh(
 gpl_top=$(cd "$1" && pwd) gpl_name=$2 gpl_script=$3 gpl_names=("${@:4}")
 gpl_kept=$(declare -p -- "${gpl_names[@]}" 2>/dev/null)
+gpl_libraries=$LD_LIBRARY_PATH gpl_imports=${PYTHONPATH%%:*}
 set --
 [ -e "$gpl_top/.pixi" ] || gpl_unwanted=$gpl_top/.pixi
 gpl_hook=$(PATH=$PATH:~/.local/bin:~/.pixi/bin:~/.cargo/bin pixi shell-hook --as-is --shell bash \
@@ -45,6 +46,9 @@ else
   gpl_script=${gpl_script#export PIXI_PROJECT_ROOT=*$'\n'}
 fi
 eval "$gpl_script" >&2
+# The GPU driver and gpl's import hook must stay reachable.
+[[ $LD_LIBRARY_PATH = *"$gpl_libraries"* ]] || export LD_LIBRARY_PATH=${LD_LIBRARY_PATH:+$LD_LIBRARY_PATH:}$gpl_libraries
+[[ $gpl_imports != */.gpl/python ]] || export PYTHONPATH=$gpl_imports${PYTHONPATH:+:$PYTHONPATH}
 unset -v PIXI_IN_SHELL "${gpl_names[@]}" 2>/dev/null
 eval "$gpl_kept"
 exec /usr/bin/env -0

@@ -50,6 +50,7 @@ std::string yaml_value(std::string_view line) {
 
 LockedPackage pixi_package_at(const std::string& location, bool is_conda) {
   LockedPackage package;
+  package.has_wheels = is_conda || location.ends_with(".whl");
   if (is_conda) {
     // NAME-VERSION-BUILD.conda is named like the package's record in an environment.
     if (const auto record =
@@ -81,6 +82,12 @@ std::vector<std::string> declared_import_directories(const TomlTable& project) {
 }
 
 }  // namespace
+
+bool LockFile::builds(LockedPackage::Source source) const {
+  return std::ranges::any_of(packages, [&](const LockedPackage& package) {
+    return package.source == source && !package.has_wheels;
+  });
+}
 
 LockFile parse_uv_lock(std::string_view text) {
   LockFile lock;

@@ -377,9 +377,14 @@ void Preparation::activate_python(const Fence& attempt, Starting& starting) {
   if (root.empty() || starting.is_activated) return find_secrets(attempt, starting);
   if (deps_.pythons.is_offered(root)) let_read(starting.isolation, root);
   const Requirement& requirement = starting.order.description.requirement;
-  const auto activated = [this, attempt](Starting& asked, const probe::Activation& activation) {
+  const auto activated = [this, attempt](Starting& asked, probe::Activation activation) {
     // An attempt that was stopped and assigned again may wait twice.
     if (std::exchange(asked.is_activated, true)) return;
+    const std::string programs = asked.order.allocation.environment + "/bin:";
+    for (EnvironmentVariable& each : activation.variables)
+      if (const std::size_t at = each.value.find(programs);
+          each.name == "PATH" && at != std::string::npos && !asked.order.tools_path->empty())
+        each.value.insert(at + programs.size(), *asked.order.tools_path + ":");
     probe::add_activation(activation, asked.order.description.spec);
     for (const std::string& warning : {asked.fallback_warning, activation.warning,
                                        unused_gpu_warning(deps_.lender, asked.order)})
@@ -389,8 +394,11 @@ void Preparation::activate_python(const Fence& attempt, Starting& starting) {
   // Unlike the attempt, the activation does not get the whole cache.
   std::optional<Isolation> isolation = starting.isolation;
   if (*requirement.locked) let_read(isolation, root);
-  deps_.pythons.activate(root, attempt::early_activation(starting.order.description), isolation,
-                         then(starting_, attempt, activated));
+  deps_.pythons.activate(root,
+                         !*requirement.tools ? attempt::early_activation(starting.order.description)
+                         : requirement.python ? *requirement.python->activation
+                                              : "",
+                         isolation, then(starting_, attempt, activated));
 }
 
 /// Here, or with the peer that took the submit, or its second holder: one of them may be without a
