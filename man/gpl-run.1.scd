@@ -999,8 +999,8 @@ podman
 	Runs *podman info*. For NVIDIA cards, an empty container must resolve the CDI devices.
 
 Docker
-	Runs *docker info*. For NVIDIA cards, *nvidia-container-runtime-hook* must be on the
-	*PATH*.
+	Runs *docker info*. For NVIDIA cards, it must list their CDI devices if
+	*nvidia-container-runtime-hook* is not on the *PATH*, or is in CDI mode.
 
 A runtime that fails only the second test gets no job that may use NVIDIA cards. On a
 machine that also has other cards, name their kind with *--gpu*.

@@ -31,6 +31,7 @@ nav:
       - CHANGELOG.md
   - Workloads:
       - docs/commands-and-files.md
+      - docs/programs.md
       - docs/arrays-and-pipelines.md
       - docs/experiments.md
       - Python functions: docs/python.md
