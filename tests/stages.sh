@@ -86,6 +86,8 @@ stage paths ecosystem 'Paths in Blender, CMake, Lightning and uv, and 400 genera
 stage continuity ecosystem 'GROMACS and Blender across interruptions, and the traffic of eight workers. Needs root' \
   watches="$(layers peer/execution peer/storage peer/results attempt/keeper jobspec/rerun) tests/continuity/*" \
   -- suite continuity
+stage programs ecosystem 'llama.cpp, R, Blender and ffmpeg on unequal workers, and uv and pixi as at home. Needs root' \
+  watches="$(layers probe/programs probe/python client/environments) tests/programs/* docs/programs.md" -- suite programs
 stage servers ecosystem 'llama-server, Jupyter and TensorBoard as services, and the long timers of services' \
   watches='src/*service* include/*service* src/net/tunnel/* tests/servers/* docs/services.md' -- suite servers
 stage daily ecosystem 'code-server, TensorBoard, uv and pixi. Also expiry and lost Python values' \

@@ -54,14 +54,14 @@ def write_files(directory, files, mode=0o644):
 
 
 @contextlib.contextmanager
-def site(gpl, tools):
+def site(gpl, tools, second_card=None):
     """Yields a laptop and two workers with one GPU each. `tools` are scripts for the PATH of each."""
     hosts = "127.0.0.1 localhost\n127.0.1.1 {name}\n"
     with machines(gpl, 3, names=["laptop", "lab1", "lab2"], hosts=hosts) as (laptop, *workers):
         for machine in (laptop, *workers):
             write_files(machine.bin, tools, 0o755)
-        for worker in workers:
-            add_cards(worker, "580.65", card(0))
+        for worker, facts in zip(workers, ({}, second_card or {})):
+            add_cards(worker, "580.65", card(0, **facts))
             worker.hide(laptop)
         cluster(*workers)
         laptop.take_key(workers[0])

@@ -110,4 +110,4 @@ def test_a_failed_save_appears_in_the_output_of_the_job(start):
 def test_a_failed_last_save_is_reported(start):
     [node] = start(1)
     done = node("run", "--checkpoint", "ck", "--", "sh", "-c", "mkdir ck; head -c 55M /dev/urandom > ck/model; exit 1")
-    assert b"warning: the checkpoint of job 1 was not saved; " in done.stderr
+    assert b"warning: the last checkpoint of job 1 was not saved: " in done.stderr

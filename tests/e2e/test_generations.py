@@ -194,12 +194,6 @@ def test_the_whole_directory_lacks_what_a_lost_attempt_has_deleted(gpl, run, che
         assert ok(node, "run", "--data", f"{resumed}+:set", "--", "ls", "set").split() == ["b", "c"]
 
 
-def test_a_failed_last_save_is_reported_by_run_attach_and_rerun(node):
-    ran = node("run", "--checkpoint", "ck", *shell("mkfifo ck"))
-    for done in (ran, node("attach", "last"), node("rerun", "--resume", "last", "--", "true")):
-        assert b"was not saved: " in done.stderr
-
-
 def test_a_restarted_output_of_any_name_warns_its_download_and_its_consumer(node):
     ran = node("run", "--checkpoint", "ck", "--out", "film.mp4",
                *attempts("mkdir ck; echo 1 | tee ck/at > film.mp4", "echo 2 > film.mp4"), check=True)

@@ -30,7 +30,7 @@ OPTIONS = {
     "launcher": "mpirun | --nodes 2 --ranks-per-node 3", "start-timeout": "1m | --nodes 2 --launcher torchrun",
     "out": "new | --out old", "stage": "rows.csv", "data": "/etc/passwd", "worker-data": "/usr=link",
     "checkpoint": "b | --checkpoint a --checkpoint-every 1m", "checkpoint-every": "1m | --checkpoint a",
-    "no-git": "", "no-stage": "", "no-project-files": "", "same-path": "",
+    "no-git": "", "no-stage": "", "no-project-files": "", "same-path": "", "needs": "sh",
 }
 
 

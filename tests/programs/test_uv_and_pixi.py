@@ -1,0 +1,101 @@
+"""A job prints what `uv run` or `pixi run` then prints at home, or gpl names the difference."""
+import hashlib
+import io
+import json
+import os
+import platform
+import tarfile
+import zipfile
+
+import pytest
+from locked_projects import site, write_files
+from test_examples import shell
+
+SUBDIR = "linux-" + platform.machine().removeprefix("x86_")
+CLIENTS = ["gpl", "linux32 gpl"]
+
+
+@pytest.fixture(scope="module")
+def lab(gpl):
+    with site(gpl, {name: f'#!/bin/sh\nexec {os.environ["GPL_PROGRAMS"]}/daily/bin/{name} "$@"\n'
+                    for name in ("uv", "pixi")}) as machines:
+        yield machines[0]
+
+
+@pytest.fixture
+def laptop(lab, tmp_path):
+    lab.work = lab.base / tmp_path.name
+    return lab
+
+
+def write_uv_project(laptop, dependencies, settings=""):
+    write_files(laptop.work, {"wheels/README": "", "pyproject.toml": f"""[project]
+        name = "p"
+        version = "1"
+        requires-python = ">=3.8"
+        {dependencies}
+        [tool.uv]
+        no-index = true
+        find-links = ["wheels"]
+        {settings}"""})
+    for version in "12":
+        with zipfile.ZipFile(laptop.work / f"wheels/kernels-{version}-py3-none-any.whl", "w") as wheel:
+            wheel.writestr(zipfile.ZipInfo("kernels.py"), f"print({version})")
+            for name, text in {"METADATA": f"Metadata-Version: 2.1\nName: kernels\nVersion: {version}\n", "RECORD": "",
+                               "WHEEL": "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n"}.items():
+                wheel.writestr(zipfile.ZipInfo(f"kernels-{version}.dist-info/{name}"), text)
+
+
+def compare(laptop, submit, command):
+    in_job = shell(laptop, f"{submit} -- {command}")
+    assert in_job == shell(laptop, command)
+    return in_job
+
+
+@pytest.mark.parametrize("client", CLIENTS)
+def test_uv_run_after_a_changed_pin(laptop, client):
+    write_uv_project(laptop, 'dependencies = ["kernels==1"]')
+    assert shell(laptop, f"uv sync && {client} run -- uv run -m kernels 2>&1") == "1\n"
+    write_uv_project(laptop, 'dependencies = ["kernels==2"]')
+    for options in ("", "--environment uv.lock"):
+        assert "Run 'uv lock'" in shell(laptop, f"{client} run {options} -- uv run -m kernels 2>&1")
+    assert compare(laptop, f"uv lock && {client} run", "uv run -m kernels") == "2\n"
+
+
+@pytest.mark.parametrize("client", CLIENTS)
+def test_uv_run_with_conflicting_extras(laptop, client):
+    write_uv_project(laptop, """optional-dependencies.cpu = ["kernels==1"]
+        optional-dependencies.cuda = ["kernels==2; os_name == 'nt' or python_version >= '3.9'"]""",
+                     'conflicts = [[{extra = "cpu"}, {extra = "cuda"}]]')
+    assert compare(laptop, f"uv sync --extra cpu && {client} run", "uv run --extra cuda -m kernels") == "2\n"
+
+
+def write_channel(channel):
+    packages = {}
+    (channel / SUBDIR).mkdir()
+    for version in "12":
+        record = dict(name="solver", version=version, build="0", build_number=0, depends=[], subdir=SUBDIR)
+        path = channel / SUBDIR / f"solver-{version}-0.tar.bz2"
+        with tarfile.open(path, "w:bz2") as archive:
+            for name, text in {"bin/solver": f"#!/bin/sh\ncd /; echo {version} $MODE $(ls $TOOLS)\n",
+                               "info/files": "bin/solver", "info/index.json": json.dumps(record)}.items():
+                entry = tarfile.TarInfo(name)
+                entry.size, entry.mode = len(text), 0o755
+                archive.addfile(entry, io.BytesIO(text.encode()))
+        packages[path.name] = record | {"sha256": hashlib.sha256(path.read_bytes()).hexdigest()}
+    write_files(channel, {f"{name}/repodata.json": json.dumps({"info": {"subdir": name}, "packages": each})
+                          for name, each in [(SUBDIR, packages), ("noarch", {})]})
+
+
+@pytest.mark.parametrize("client", CLIENTS)
+@pytest.mark.parametrize("options", ["", "--environment pixi.lock"])
+def test_pixi_run_after_a_changed_pin(laptop, tmp_path, client, options):
+    write_channel(tmp_path)
+    write_files(laptop.work, {"tools/env.sh": 'export TOOLS=$(dirname "$BASH_SOURCE")'})
+    for version, preparation in (("1", "install"), ("2", "lock")):
+        write_files(laptop.work, {"pixi.toml": f"""dependencies.solver = "=={version}"
+            activation.scripts = ["tools/env.sh"]
+            target.{SUBDIR}.activation.env.MODE = "native"
+            workspace = {{channels = ["file://{tmp_path}"], platforms = ["{SUBDIR}"], conda-pypi-map = {{}}}}"""})
+        assert compare(laptop, f"pixi {preparation} >&2 && {client} run {options}",
+                       "pixi run solver") == f"{version} native env.sh\n"
