@@ -873,12 +873,15 @@ not known before the build.
 *--framework* is checked against the versions in the lock file. Framework builds are not checked
 against GPUs and drivers.
 
-Editable packages, and with pixi all local ones, are imported from the job's copy and are not
-compiled. They have the scripts and entry points of their _pyproject.toml_. A dynamic version reads as 0.
+Editable packages, and with pixi all local ones, are imported from the job's copy. uv installs them
+with their build backends, but extensions that those compile in place are not kept. With pixi, or if
+a backend fails, they get only the scripts and entry points of their _pyproject.toml_, and a dynamic
+version reads as 0.
 uv builds any other local package into the environment.
 
 A new environment is built when one of these changes: the lock file, the selection, the
-*tool.uv* tables, _.python-version_, the entry points, a local package that uv builds, or
+*tool.uv* tables, _.python-version_, the entry points, an editable package's _pyproject.toml_,
+_setup.py_ or _setup.cfg_, a local package that uv builds, or
 the job's *UV_PYTHON* and *UV_NO_* variables. If a package has no wheel, the job's compiler settings
 count too, such as *CC*, *CFLAGS*, *CMAKE_ARGS*, *CUDA_HOME*, *FORCE_CUDA* and *TORCH_CUDA_ARCH_LIST*.
 uv then bypasses its own cache. An environment that no job uses can be evicted, and is built again.

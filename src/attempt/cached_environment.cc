@@ -19,6 +19,7 @@
 #include "gpl/posix/job_files.h"
 #include "gpl/posix/privileges.h"
 #include "gpl/posix/write_errors.h"
+#include "gpl/probe/editable_paths.h"
 #include "gpl/probe/machine.h"
 #include "gpl/probe/toml_table.h"
 
@@ -96,6 +97,38 @@ std::string site_packages_in(const std::string& root) {
         ::access(site.c_str(), F_OK) == 0)
       return site;
   return "";
+}
+
+/// Lets uv install the editable packages, and points them at the copy of whichever job runs. An
+/// installation needs the project's build backend, which a worker without a network may lack.
+Status install_editables(posix::Command uv, const LockedEnvironment& locked,
+                         const probe::LockFile& lock, const std::string& root) {
+  const std::filesystem::path site = site_packages_in(root);
+  uv.argv = {"uv", "pip", "install", "--no-deps", "--reinstall", "--python", root + "/bin/python"};
+  probe::MovedSources moved;
+  for (const probe::LockedPackage& package : lock.packages) {
+    std::error_code missing;
+    if (package.source != probe::LockedPackage::Source::editable) continue;
+    const std::string real = std::filesystem::canonical(
+        std::filesystem::path(uv.working_folder) / package.path, missing);
+    if (missing) return Error{Code::not_found, package.path + " is not among the job's files"};
+    uv.argv.insert(uv.argv.end(), {"--editable", real});
+    if (!package.path.starts_with('/'))
+      moved[real] = probe::in_job_directory("/" + path_in_job(locked, package.path));
+  }
+  if (!lock.builds(probe::LockedPackage::Source::editable)) return success();
+  if (Status installed = run_package_tool(uv, true); !installed.ok()) return installed;
+  for (const std::string& name : names_in_directory(site)) {
+    constexpr std::size_t max_finder_bytes = std::size_t{1} << 20U;
+    if (!probe::may_locate_sources(name)) continue;
+    const Result<std::string> text = posix::read_file_at(AT_FDCWD, site / name, max_finder_bytes);
+    if (!text.ok()) return text.error();
+    if (Status written =
+            write_build_file(site / name, probe::with_moved_sources(text.value(), moved));
+        !written.ok())
+      return written;
+  }
+  return success();
 }
 
 }  // namespace
@@ -176,8 +209,20 @@ Status CachedEnvironment::install(const std::string& job_directory,
 
   const std::filesystem::path site = site_packages_in(root_);
   if (site.empty()) return success();
+  bool has_editables = false;
+  if (!uses_pixi(locked_)) {
+    const Status installed = install_editables(command, locked_, lock, root_);
+    has_editables = installed.ok();
+    if (!has_editables && !is_quiet)
+      (void)posix::write_all(STDERR_FILENO,
+                             "gpl: warning: the project is imported without being installed: " +
+                                 installed.error().message + "\n");
+  }
+  // The search path stays, so that a module which is added later needs no build.
   for (const auto& [name, content] : recipe.value().site_files)
-    if (Status written = write_build_file(site / name, content); !written.ok()) return written;
+    if (!has_editables || name.ends_with(".pth"))
+      if (Status written = write_build_file(site / name, content); !written.ok()) return written;
+  if (has_editables) return success();
   for (const auto& [name, content] : recipe.value().scripts)
     if (Status written = write_build_file(root_ + "/bin/" + name, content, 0755); !written.ok())
       return written;

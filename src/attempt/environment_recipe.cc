@@ -62,7 +62,7 @@ void add_editable_package(const std::string& directory, const LockedEnvironment&
   }
 }
 
-/// An edit elsewhere in pyproject.toml must not cause a build.
+/// In a project that is no package, an edit elsewhere in pyproject.toml must not cause a build.
 std::string uv_tables_of(std::string_view pyproject) {
   std::string tables;
   bool is_inside = false;

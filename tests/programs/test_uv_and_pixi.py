@@ -70,6 +70,20 @@ def test_uv_run_with_conflicting_extras(laptop, client):
     assert compare(laptop, f"uv sync --extra cpu && {client} run", "uv run --extra cuda -m kernels") == "2\n"
 
 
+def test_the_projects_backend_decides_how_it_is_installed(laptop):
+    write_uv_project(laptop, """dynamic = ["scripts"]
+        [build-system]
+        requires = ["setuptools"]
+        build-backend = "setuptools.build_meta"
+        """)
+    write_files(laptop.work, {"setup.py": "import setuptools; setuptools.setup(packages=['pkg'], package_dir="
+                                          "{'pkg': 'lib'}, entry_points={'console_scripts': ['show=pkg:main']})"})
+    shell(laptop, "cp /usr/share/python-wheels/* wheels && uv lock")
+    for text in ("1", "22"):
+        write_files(laptop.work, {"lib/__init__.py": f"def main(): print({text})"})
+        assert compare(laptop, "gpl run --on lab1 --environment uv.lock", "uv run show") == f"{text}\n"
+
+
 def write_channel(channel):
     packages = {}
     (channel / SUBDIR).mkdir()

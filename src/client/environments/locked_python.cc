@@ -193,6 +193,11 @@ Result<std::string> take_local_packages(SubmissionRequest& request, const probe:
     if (package.source != probe::LockedPackage::Source::none)
       request.locked_packages.push_back(path);
     stage_project_file(request, attempt::path_in_job(locked, package.path + "/pyproject.toml"));
+    // uv installs an editable package again when one of these changes.
+    if (package.source == probe::LockedPackage::Source::editable && !uses_pixi(locked))
+      for (const char* name : {"pyproject.toml", "setup.py", "setup.cfg"})
+        stamps +=
+            probe::read_toml_file(std::filesystem::path(request.source) / path / name).value_or("");
     if (package.source != probe::LockedPackage::Source::directory) continue;
     const auto files = artifact::select(std::filesystem::path(request.source) / path, {});
     if (!files.ok()) return files.error();

@@ -12,6 +12,7 @@
 #include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
+#include "gpl/probe/editable_paths.h"
 
 namespace gpl::client {
 namespace {
@@ -20,17 +21,6 @@ constexpr std::size_t most_script_bytes = std::size_t{1} << 20U;
 
 bool is_interpreter_name(std::string_view name) {
   return name.starts_with("python") && name.find_first_not_of("0123456789.", 6) == name.npos;
-}
-
-void replace_each(std::string& text, const std::string& old, const std::string& with) {
-  for (std::size_t at = text.find(old); at != text.npos; at = text.find(old, at + with.size()))
-    text.replace(at, old.size(), with);
-}
-
-std::string python_literal(std::string text) {
-  replace_each(text, "\\", "\\\\");
-  replace_each(text, "'", "\\'");
-  return "'" + text + "'";
 }
 
 /// The environment's bin is first on a job's PATH. pip writes three lines for sh where a path is
@@ -42,7 +32,8 @@ std::string with_any_python(std::string script, const std::string& root) {
     end = script.find('\n', script.find("\n' '''") + 1);
   if (end == script.npos) return script;
   const std::string head = script.substr(0, end);
-  if (head.ends_with("sh")) replace_each(script, root + "/", "${VIRTUAL_ENV:-$CONDA_PREFIX}/");
+  if (head.ends_with("sh"))
+    probe::replace_each(script, root + "/", "${VIRTUAL_ENV:-$CONDA_PREFIX}/");
   const std::size_t python = head.find("/bin/python");
   if (python == head.npos) return script;
   const std::size_t flags = head.find('\n') == head.npos ? head.find(" -", python) : head.npos;
@@ -68,9 +59,7 @@ class PythonFiles {
       const std::string& source = python_.sources[i];
       if (const auto above =
               package_place(packages, project, std::filesystem::canonical(source, ignored_))) {
-        moved_[source] =
-            "__import__('os').path.abspath(__import__('os').environ.get('GPL_FOLDER', '.') + " +
-            python_literal(*above) + ")";
+        moved_[source] = probe::in_job_directory(*above);
         continue;
       }
       done = add_source(source, project, is_ignored_source(source, project, ignored),
@@ -184,7 +173,7 @@ class PythonFiles {
     if (const auto below = path_inside(project, real);
         below && !is_left_out && !path_inside(root_, real)) {
       moved_[source] =
-          "__import__('os').environ.get('GPL_FOLDER', '.') + " + python_literal(*below);
+          "__import__('os').environ.get('GPL_FOLDER', '.') + " + probe::python_literal(*below);
       return success();
     }
     moved_[source] = "__import__('sys').prefix + '/" + place + "'";
@@ -204,39 +193,15 @@ class PythonFiles {
     return success();
   }
 
-  /// Paths in string literals, as setuptools' finders and the package `editables` have them.
-  std::string with_moved_literals(std::string code) const {
-    for (const auto& [source, place] : moved_)
-      for (const std::string quote : {"'", "\""})
-        for (const std::string& next : {std::string("/"), quote})
-          replace_each(code, joined({quote, source, next}, ""),
-                       joined({place, " + ", quote, next}, ""));
-    return code;
-  }
-
-  std::string with_moved_lines(const std::string& text) const {
-    std::vector<std::string> lines;
-    for (const std::string_view line : split(text, '\n')) {
-      lines.push_back(with_moved_literals(std::string(line)));
-      for (const auto& [source, place] : moved_)
-        if (const auto below = path_inside(source, std::string(trimmed(line))))
-          lines.back() =
-              "import sys; sys.path.append(" + place + " + " + python_literal(*below) + ")";
-    }
-    return joined(lines, "\n");
-  }
-
   Status make_movable(artifact::Entry& entry) {
     const std::string_view name = std::string_view(entry.path).substr(entry.path.rfind('/') + 1);
     const bool is_script = entry.path.starts_with("bin/") && !python_.environment.python.empty();
-    const bool may_find_sources =
-        !moved_.empty() &&
-        (name.ends_with(".pth") || (name.ends_with(".py") && name.find("editable") != name.npos));
+    const bool may_find_sources = !moved_.empty() && probe::may_locate_sources(name);
     if ((!is_script && !may_find_sources) || entry.size_bytes > most_script_bytes) return success();
     const Result<std::string> text = posix::read_file_at(AT_FDCWD, entry.source, most_script_bytes);
     if (!text.ok()) return text.error();
-    const std::string moved =
-        is_script ? with_any_python(text.value(), root_) : with_moved_lines(text.value());
+    const std::string moved = is_script ? with_any_python(text.value(), root_)
+                                        : probe::with_moved_sources(text.value(), moved_);
     return moved == text.value() ? success() : write_anew(entry, moved);
   }
 
@@ -260,8 +225,7 @@ class PythonFiles {
   const std::string& temp_folder_;
   const std::string site_;
   std::map<std::string, artifact::Entry> entries_;
-  std::map<std::string, std::string>
-      moved_;                      ///< a source, and a Python expression for where it will be
+  probe::MovedSources moved_;
   std::vector<std::string> open_;  ///< folders that the walk is in
   std::error_code ignored_;        ///< a path that leads nowhere comes out as ""
   int written_ = 0;
