@@ -1903,7 +1903,7 @@ locked?@4, hosts?@4, is exclusive@4, same path@5, gpu code?@5, tools?@5)
 	uploaded program, and applies if there is no _platform_. _Avoid_ is internal to the
 	scheduler, and a job that has it is refused.
 
-*locked environment* (file, key, options..., activation)
+*locked environment* (file, key, options..., activation, compiles for gpu@5)
 	_File_ is the path of uv.lock or pixi.lock in the job's directory. _Key_ has 32 hex digits,
 	and names the environment in its owner's cache. _Options_ are passed to the tool. A worker
 	that lacks the environment reports *failed to start* with _needs build_. The state machine
@@ -2080,7 +2080,7 @@ is ephemeral@3)
 	_Signal_ is as in timed out. _Requeue_ is the attempt's own request: none, requeue, or
 	requeue and hold.
 
-*failed to start* (errno, exit, message, needs build@4, lacks program@5)
+*failed to start* (errno, exit, message, needs build@4, lacks program@5, lends gpu@5)
 	_Errno_ is 0 if the cause was not a system error.
 
 *lost* (why, is gone@3)

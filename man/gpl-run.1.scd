@@ -887,9 +887,11 @@ count too, such as *CC*, *CFLAGS*, *CMAKE_ARGS*, *CUDA_HOME*, *FORCE_CUDA* and *
 uv then bypasses its own cache. An environment that no job uses can be evicted, and is built again.
 
 A build gets the worker's compiler settings, and its proxies unless they contain a login. It sees
-the machine's GPUs without holding one. With *hide_other_gpus* it sees none, and prints a warning.
+the machine's GPUs without holding one. With *hide_other_gpus*, it holds one of the job's GPUs if a
+package has no wheel. uv may still reuse a wheel that it compiled without a GPU; *uv cache clean*
+on that machine removes it.
 
-The build is a job of the same owner that reserves no resources and may take 4 hours. If it fails or
+The build is a job of the same owner that reserves no CPUs or memory, and may take 4 hours. If it fails or
 is cancelled, the attempts that waited for it fail with exit code 125. *--retries* repeats the build,
 except in an array. A build that is lost with its worker gets three attempts. If the update of a
 service needs the old replica's GPU, that replica stops before the build. To avoid the pause, first

@@ -502,7 +502,9 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
   source.temp_folder = temp_folder;
   source.devices = std::move(devices).value();
   // Packages omit their GPU code if their build sees no card.
-  if (is_build(order.description) && other_cards == OtherCards::accessible) source.devices = {};
+  if (is_build(order.description) && order.allocation.devices.empty() &&
+      other_cards == OtherCards::accessible)
+    source.devices = {};
   const std::vector<DeviceChoice> chosen = choices_of(order.allocation);
   add_card_identities(chosen, offer.accelerators,
                       probe::render_nodes_of(chosen, offer.accelerators), source.devices);

@@ -195,14 +195,6 @@ Status CachedEnvironment::install(const std::string& job_directory,
                          uses_pixi(locked_) ? directory_ + "/" + build_tree : project};
   if (uses_pixi(locked_))
     if (Status made = make_pixi_workspace(project, command.working_folder); !made.ok()) return made;
-  using Source = probe::LockedPackage::Source;
-  const probe::LockFile& lock = recipe.value().lock;
-  if (!is_quiet && (lock.builds(Source::archive) || lock.builds(Source::directory)) &&
-      posix::value_in(command.environment, "CUDA_VISIBLE_DEVICES") == "")
-    (void)posix::write_all(
-        STDERR_FILENO,
-        "gpl: warning: this build sees no GPU, so a compiled package may omit its GPU code. Many "
-        "accept --env FORCE_CUDA=1 with --env TORCH_CUDA_ARCH_LIST=VERSION\n");
   if (Status ran = run_package_tool(command, is_quiet); !ran.ok()) return ran;
   if (::access(root_.c_str(), F_OK) != 0)
     return Error{Code::not_found, command.argv.front() + " did not create " + root_};
@@ -211,7 +203,7 @@ Status CachedEnvironment::install(const std::string& job_directory,
   if (site.empty()) return success();
   bool has_editables = false;
   if (!uses_pixi(locked_)) {
-    const Status installed = install_editables(command, locked_, lock, root_);
+    const Status installed = install_editables(command, locked_, recipe.value().lock, root_);
     has_editables = installed.ok();
     if (!has_editables && !is_quiet)
       (void)posix::write_all(STDERR_FILENO,

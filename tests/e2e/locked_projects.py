@@ -54,7 +54,7 @@ def write_files(directory, files, mode=0o644):
 
 
 @contextlib.contextmanager
-def site(gpl, tools, second_card=None):
+def site(gpl, tools, second_card=None, config=""):
     """Yields a laptop and two workers with one GPU each. `tools` are scripts for the PATH of each."""
     hosts = "127.0.0.1 localhost\n127.0.1.1 {name}\n"
     with machines(gpl, 3, names=["laptop", "lab1", "lab2"], hosts=hosts) as (laptop, *workers):
@@ -63,6 +63,8 @@ def site(gpl, tools, second_card=None):
         for worker, facts in zip(workers, ({}, second_card or {})):
             add_cards(worker, "580.65", card(0, **facts))
             worker.hide(laptop)
+            if config:
+                worker.write_config(config)
         cluster(*workers)
         laptop.take_key(workers[0])
         laptop.env["GPL_PEERS"] = workers[0].host.v4

@@ -148,3 +148,11 @@ def test_only_the_environment_of_a_running_job_survives_a_prune(lab, laptop):
     eventually(lambda: succeeds(lab[1], "data", "prune") and len(walk(lab[1].base, "complete")) == 1)
     assert succeeds(laptop, "exec", job, "--", "show").stdout == "locked\n"
     succeeds(laptop, "cancel", job)
+
+
+def test_a_build_holds_a_card_where_cards_are_hidden(gpl):
+    with site(gpl, {"uv": FAKE_UV.replace("$TOKEN", "$GPL_GPUS")}, config="hide_other_gpus = true\n") as (laptop, *_):
+        write_files(laptop.work, PROJECT)
+        for gpus in (0, 1):
+            assert succeeds(laptop, "run", *LOCKED, "--gpus", str(gpus), "--array", "1-3", "--", "python", "-c",
+                            "import thing; print(thing.built)").stdout.count("cuda:0") == 3 * gpus

@@ -110,6 +110,9 @@ def test_pixi_run_after_a_changed_pin(laptop, tmp_path, client, options):
         write_files(laptop.work, {"pixi.toml": f"""dependencies.solver = "=={version}"
             activation.scripts = ["tools/env.sh"]
             target.{SUBDIR}.activation.env.MODE = "native"
-            workspace = {{channels = ["file://{tmp_path}"], platforms = ["{SUBDIR}"], conda-pypi-map = {{}}}}"""})
+            [workspace]
+            channels = ["file://{tmp_path}"]
+            platforms = ["{SUBDIR}"]
+            conda-pypi-map = {{}}"""})
         assert compare(laptop, f"pixi {preparation} >&2 && {client} run {options}",
                        "pixi run solver") == f"{version} native env.sh\n"

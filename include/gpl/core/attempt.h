@@ -53,6 +53,8 @@ struct FailedToStart {
   Hint<4, bool> needs_build = {};
   /// The worker lacks a program that the task needs. Another worker may have it.
   Hint<5, bool> lacks_program = {};
+  /// With `needs_build`: the worker hides its cards, so the build takes one of the task's.
+  Hint<5, bool> lends_gpu = {};
   friend bool operator==(const FailedToStart&, const FailedToStart&) = default;
 };
 /// What became of the command is not known.

@@ -92,6 +92,7 @@ struct LockedEnvironment {
   std::string key;   ///< a digest, in hex, of everything in the job that affects the build
   std::vector<std::string> options = {};  ///< for the tool: Python version, extras and the like
   std::string activation = {};            ///< as in JobPython
+  Hint<5, bool> compiles_for_gpu = {};    ///< the job has GPUs, and some package has no wheel
   friend bool operator==(const LockedEnvironment&, const LockedEnvironment&) = default;
 };
 

@@ -212,10 +212,13 @@ Result<std::string> take_local_packages(SubmissionRequest& request, const probe:
 }
 
 /// Returns a text that changes with the job's settings for the packages that are compiled.
-std::string take_build_settings(const JobSpec& spec, const probe::LockFile& lock,
+std::string take_build_settings(const JobDescription& job, const probe::LockFile& lock,
                                 LockedEnvironment& locked) {
   using Source = probe::LockedPackage::Source;
-  if (!lock.builds(Source::archive) && !lock.builds(Source::directory)) return "";
+  const JobSpec& spec = job.spec;
+  const bool compiles = lock.builds(Source::archive) || lock.builds(Source::directory);
+  locked.compiles_for_gpu = compiles && job.requirement.gpus > 0;
+  if (!compiles) return "";
   std::string settings;
   for (const auto& [name, value] : spec.env)
     if (config::is_build_setting(name))
@@ -225,8 +228,8 @@ std::string take_build_settings(const JobSpec& spec, const probe::LockFile& lock
   if (!settings.empty() && !uses_pixi(locked) && lock.builds(Source::archive) &&
       std::ranges::count(spec.env, "UV_OFFLINE", &EnvironmentVariable::name) == 0)
     locked.options.emplace_back("--no-cache");
-  // The builds of gpl 0.3.0 saw no GPU.
-  return settings + "with GPUs";
+  // Any other build may have seen no GPU.
+  return settings + (*locked.compiles_for_gpu ? "with GPUs" : "");
 }
 
 Status read_locked_project(SubmissionRequest& request, LockedEnvironment& locked) {
@@ -245,7 +248,7 @@ Status read_locked_project(SubmissionRequest& request, LockedEnvironment& locked
   for (const auto& [name, value] : request.job.spec.env)
     if (name == "UV_PYTHON" || name.starts_with("UV_NO_"))
       rest.value().append(name).append("=").append(value).append("\n");
-  rest.value() += take_build_settings(request.job.spec, lock, locked);
+  rest.value() += take_build_settings(request.job, lock, locked);
   locked.key = recipe.value().key_prefix(locked) +
                artifact::digest_of(rest.value()).hex().substr(0, locked_key_digits / 2);
   return success();

@@ -10,7 +10,7 @@ namespace {
 
 constexpr Duration build_time_limit = seconds(std::int64_t{4} * 3600);
 
-JobDescription build_for(const JobRecord& record) {
+JobDescription build_for(const JobRecord& record, bool holds_gpu) {
   const JobDescription& subject = *record.description;
   JobDescription job;
   copy_fields(FieldUse::build, subject, job);
@@ -24,6 +24,7 @@ JobDescription build_for(const JobRecord& record) {
   // The waiting jobs can go elsewhere as soon as the worker is unreachable.
   job.on_loss = OnLoss::fail;
   job.builds_for = record.id;
+  job.requirement.gpus = holds_gpu ? 1 : 0;
   return job;
 }
 
@@ -45,7 +46,11 @@ JobId find_shared_build(const State& state, const JobRecord& subject, PeerId pee
   return found;
 }
 
-JobId start_build(State& state, StateChange& change, const PlacedTasks& placed, Instant at) {
+JobId start_build(State& state, StateChange& change, const PlacedTasks& placed,
+                  const FailedToStart& request, Instant at) {
+  Allocation allocation;
+  if (*request.lends_gpu && !placed.allocation.devices.empty())
+    allocation.devices = {placed.allocation.devices.front()};
   const JobRecord& subject = *state.jobs.find(placed.job);
   const JobId id = state.counters.next_job;
   ++state.counters.next_job.value;
@@ -54,12 +59,13 @@ JobId start_build(State& state, StateChange& change, const PlacedTasks& placed, 
   job.request = {~subject.request.high, subject.request.low + id.value};
   while (state.index.requests.contains(job.request)) ++job.request.low;
   job.submitter = subject.submitter;
-  job.description = std::make_shared<const JobDescription>(build_for(subject));
+  job.description =
+      std::make_shared<const JobDescription>(build_for(subject, !allocation.devices.empty()));
   job.submitted_at = at;
   job.submitted_at_level = state.counters.feature_level;
   job.input_copies = subject.input_copies;
   change.add_job(std::move(job));
-  change.place(id, {{}, placed.peer, {}});
+  change.place(id, {{}, placed.peer, allocation});
   return id;
 }
 
@@ -96,7 +102,8 @@ bool update_builds(State& state, StateChange& change, const PlacedTasks& placed,
   const PeerRecord& peer = *state.peers.find(placed.peer);
   if (job.cancelled || peer.down_at || !peer.offer.closed.empty()) return true;
   EnvironmentBuild build{placed.peer, find_shared_build(state, job, placed.peer), 1};
-  if (build.job == JobId{}) build.job = start_build(state, change, placed, at);
+  if (build.job == JobId{})
+    build.job = start_build(state, change, placed, std::get<FailedToStart>(end.outcome), at);
   std::vector<EnvironmentBuild>& builds = *change.write_job(placed.job).builds;
   if (const auto last = std::ranges::find(builds, placed.peer, &EnvironmentBuild::peer);
       last != builds.end())

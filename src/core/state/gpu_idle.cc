@@ -56,6 +56,8 @@ std::optional<Duration> GpuIdleWatch::limit_of(const ClusterState& state,
     return std::nullopt;
   const JobDescription& job = *state.find_job(placed.job)->description;
   if (is_service(job)) return std::nullopt;
+  // Its own job waits for the card.
+  if (is_build(job)) return std::nullopt;
   const std::optional<Duration>& own = *job.gpu_idle_limit;
   if (own && worker_limit_) return std::min(*own, *worker_limit_);
   return own ? own : worker_limit_;

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "gpl/config/configuration.h"
+#include "gpl/config/system_worker.h"
 #include "gpl/core/peer_view.h"
 #include "gpl/core/result.h"
 #include "gpl/peer/offer.h"
@@ -72,6 +73,10 @@ class Lender {
 
   /// All of the machine, and what of it is lent: nothing before it was looked at.
   const std::optional<PeerOffer>& probed() const { return probed_; }
+  bool hides_other_gpus() const {
+    return configuration_.hide_other_gpus.value_or(
+        config::is_system_state(deps_.local.state_folder));
+  }
   const std::optional<PeerOffer>& offered() const { return offered_; }
   const Lending& lending() const { return lending_; }
   /// Nothing unless the worker isolates its jobs.

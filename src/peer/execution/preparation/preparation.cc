@@ -280,8 +280,11 @@ void Preparation::use_locked(const Fence& attempt, Starting& starting,
   if (job == nullptr) return retries_.add(attempt);
   const std::optional<BuildFailure> failure =
       build_failure(*deps_.replicated.known_state(), *job, deps_.local.identity.peer);
-  if (!failure)
-    return fail(attempt, FailedToStart{EBUSY, 125, "its environment is not built yet", true});
+  if (!failure) {
+    FailedToStart unbuilt{EBUSY, 125, "its environment is not built yet", true};
+    unbuilt.lends_gpu = *locked.compiles_for_gpu && deps_.lender.hides_other_gpus();
+    return fail(attempt, unbuilt);
+  }
   // A machine that refused the build refuses the job likewise, so the job waits or goes elsewhere.
   const std::optional<Outcome> outcome =
       deps_.replicated.known_state()->outcome_of(failure->job, TaskId{0});
