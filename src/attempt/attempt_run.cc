@@ -586,7 +586,7 @@ Outcome AttemptRun::start_failure(const SpawnFailed& failed) const {
     return FailedToStart{ENOENT, 127,
                          printable(failed.lack) + " on " + site_.offer.name +
                              (*order_.allocation.is_last_resort
-                                  ? ". No other machine that could run the job has its programs"
+                                  ? ", and no other available machine has the job's programs"
                                   : ""),
                          false, true};
   static_assert(WorkerData::max_count <= 8 * sizeof failed.unreadable_paths);

@@ -50,6 +50,20 @@ def test_a_job_that_every_machine_declines_ends_with_127(laptop, options):
         assert done.returncode == 127 and "absent" in done.stderr, done.stderr
 
 
+def test_an_array_waits_for_the_drained_machine_that_has_its_program(lab, laptop, tmp_path):
+    job = succeeds(laptop, "submit", "--gpus", "1", "--array", "1-3", "--needs", "only-lab2", "--", "sh", "-c",
+                   f"echo started; until [ -e {tmp_path}/go ]; do sleep 0.1; done").stdout.strip()
+    eventually(lambda: b"started" in laptop("logs", job).stdout)
+    succeeds(lab[1], "peers", "drain", "lab2")
+    (tmp_path / "go").touch()
+    try:
+        eventually(lambda: b"only-lab2 is not installed on lab1" in laptop("explain", job).stdout)
+        succeeds(laptop, "run", "--gpus", "1", "--", "true")
+    finally:
+        succeeds(lab[1], "peers", "resume", "lab2")
+    succeeds(laptop, "wait", job)
+
+
 def test_needs_takes_no_relative_path(laptop):
     assert laptop("run", "--needs", "bin/x", "--", "true").returncode == 2
 

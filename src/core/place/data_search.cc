@@ -9,6 +9,12 @@
 
 namespace gpl {
 
+/// Whether the peer has run the program that another one lacks, so that it is worth waiting for.
+static bool has_shown_program(const JobRecord& job, PeerId peer) {
+  return std::ranges::count(*job.attempt_peers, peer, &JobWorker::id) > 0 &&
+         !missing_program(job).empty();
+}
+
 std::string peers_without_data(const ClusterState& state, const JobRecord& job) {
   std::vector<std::string> names;
   for (const RefusedBy& each : job.refused_by)
@@ -23,7 +29,7 @@ std::vector<PeerId> possible_data_holders(const ClusterState& state, const JobRe
   std::vector<PeerId> peers = state.peers();
   std::erase_if(peers, [&](PeerId id) {
     const PeerOffer& offer = state.find_peer(id)->offer;
-    if (!needs_files_on_worker(job.description->spec) &&
+    if (!needs_files_on_worker(job.description->spec) && !has_shown_program(job, id) &&
         (state.find_peer(id)->down_at || !offer.closed.empty()))
       return true;
     if (refuses_permanently(job.refused_by, id) || state.find_peer(id)->is_given_up ||
@@ -56,9 +62,13 @@ static std::size_t count_future_workers(const ClusterState& state, const JobReco
 
 bool may_find_data_elsewhere(const ClusterState& state, const JobRecord& job, Instant now) {
   const JobDescription& description = *job.description;
-  if (!needs_files_on_worker(description.spec))
-    return *description.requirement.locked &&
-           possible_data_holders(state, job, now).size() >= least_peers(description.shape);
+  if (!needs_files_on_worker(description.spec)) {
+    if (!*description.requirement.locked && missing_program(job).empty()) return false;
+    const std::vector<PeerId> peers = possible_data_holders(state, job, now);
+    return peers.size() >= least_peers(description.shape) &&
+           (*description.requirement.locked ||
+            std::ranges::any_of(peers, [&](PeerId peer) { return has_shown_program(job, peer); }));
+  }
   // The next worker of a pool would lack the data too.
   const bool has_tried_pool = std::ranges::any_of(job.refused_by, [&](const RefusedBy& each) {
     const PeerRecord* peer = state.find_peer(each.peer);
