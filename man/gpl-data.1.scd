@@ -61,6 +61,9 @@ sufficient.
 *python*
 	An uploaded Python environment.
 
+*tools*
+	A conda or pixi environment without Python.
+
 *arguments*
 	Large arguments of a Python function.
 

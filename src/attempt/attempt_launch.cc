@@ -195,6 +195,22 @@ std::string with_staged_copies(std::string_view search_path, std::string_view co
   return joined(entries, ":");
 }
 
+/// A PATH from the submitter names the environments where that machine has them.
+std::string with_local_environments(std::string_view path, const AttemptOrder& order) {
+  const Requirement& needs = order.description.requirement;
+  std::vector<std::string> entries;
+  for (const std::string_view entry : split(path, ':')) {
+    if (needs.python && !order.allocation.environment.empty() &&
+        entry == needs.python->environment.root + "/bin")
+      entries.push_back(order.allocation.environment + "/bin");
+    else if (*needs.tools && !order.tools_path->empty() && entry == (*needs.tools)->root + "/bin")
+      entries.push_back(*order.tools_path);
+    else
+      entries.emplace_back(entry);
+  }
+  return joined(entries, ":");
+}
+
 /// An isolated job runs under another account than its submitter, so it keeps that account's home.
 Status add_secret(const wire::Secret& secret, bool is_isolated,
                   std::vector<EnvironmentVariable>& variables) {
@@ -471,6 +487,8 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
   for (auto& [name, value] : source.asked)
     if (*spec.python_path && name == "PYTHONPATH")
       value = with_staged_copies(value, **spec.python_path, folder);
+    else if (name == "PATH")
+      value = with_local_environments(value, order);
   if (const Boxed<JobPython>& own = order.description.requirement.python;
       own && *own->has_import_hook && !found.has_travelled)
     source.import_hook = folder + "/" + std::string(import_hook_directory);

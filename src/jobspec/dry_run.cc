@@ -221,7 +221,7 @@ std::string travel_text(const JobDescription& job, artifact::Selection selection
         {}, "", "Python from " + printable(relative_path(locked->file)) + " (built by the worker)",
         0, table);
   if (const ToolEnvironment* tools = job.requirement.tools->get())
-    add_size_rows({}, "", "Environment " + printable(tools->root) + " (uploaded too)", 0, table);
+    table.rows.push_back({{"", "", "Environment " + printable(tools->root) + " (uploaded too)"}});
   if (own)
     add_size_rows(packages, "",
                   "Python " + own->environment.name + (own->travels ? "" : " (no upload needed)"),

@@ -246,7 +246,8 @@ constexpr JobOption declared_options[] = {
      everywhere,
      Requires::nothing},
     {{"environment", Kind::value, "NAME", "Resources:",
-      "Python environment: a local directory, a name from 'gpl devices' on the worker, uv.lock or "
+      "Python or conda environment: a local directory, a name from 'gpl devices' on the worker, "
+      "uv.lock or "
       "pixi.lock to build it there, or 'none'. "
       "The default is your active virtualenv or conda environment, which is uploaded if the "
       "machine lacks it"},

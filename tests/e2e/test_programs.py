@@ -54,9 +54,11 @@ def test_an_array_waits_for_the_drained_machine_that_has_its_program(lab, laptop
     job = succeeds(laptop, "submit", "--gpus", "1", "--array", "1-3", "--needs", "only-lab2", "--", "sh", "-c",
                    f"echo started; until [ -e {tmp_path}/go ]; do sleep 0.1; done").stdout.strip()
     eventually(lambda: b"started" in laptop("logs", job).stdout)
-    succeeds(lab[1], "peers", "drain", "lab2")
-    (tmp_path / "go").touch()
+    drain = lab[1].start("peers", "drain", "lab2")
     try:
+        eventually(lambda: b"drain" in laptop("peers").stdout)
+        (tmp_path / "go").touch()
+        assert drain.wait(60) == 0
         eventually(lambda: b"only-lab2 is not installed on lab1" in laptop("explain", job).stdout)
         succeeds(laptop, "run", "--gpus", "1", "--", "true")
     finally:
@@ -111,7 +113,8 @@ def test_an_environment_without_python_is_sent_behind_the_jobs_python(laptop):
     write_files(laptop.work, {"calls.py": "import subprocess\ndef name(): return subprocess.getoutput('uname')"})
     assert succeeds(laptop, "call", "calls:name").stdout == '"sent active"\n'
     assert succeeds(laptop, "run", "--environment", "none", "--", "uname").stdout == "Linux\n"
-    show = "[ $(echo $PATH | tr : '\\n' | grep -m1 /bin$) = $VIRTUAL_ENV/bin ] && python -m thing && uname"
+    assert succeeds(laptop, "run", "--env", f"PATH={root}/bin:/usr/bin", "--", "uname").stdout == "sent active\n"
+    show = "[ $(echo $PATH | tr : '\\n' | grep -m1 /bin$) = $VIRTUAL_ENV/bin ] && python -c 'import thing' && uname"
     assert succeeds(laptop, "run", "--", "sh", "-c", show).stdout == "sent active\n"
     del laptop.env["CONDA_PREFIX"]
     for options in ([], ["--as-it-was"]):

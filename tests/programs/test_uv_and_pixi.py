@@ -68,6 +68,7 @@ def test_uv_run_with_conflicting_extras(laptop, client):
         optional-dependencies.cuda = ["kernels==2; os_name == 'nt' or python_version >= '3.9'"]""",
                      'conflicts = [[{extra = "cpu"}, {extra = "cuda"}]]')
     assert compare(laptop, f"uv sync --extra cpu && {client} run", "uv run --extra cuda -m kernels") == "2\n"
+    assert "`typo`" in shell(laptop, f"{client} run -- uv run --extra typo -m kernels 2>&1")
 
 
 def test_the_projects_backend_decides_how_it_is_installed(laptop):
@@ -116,3 +117,5 @@ def test_pixi_run_after_a_changed_pin(laptop, tmp_path, client, options):
             conda-pypi-map = {{}}"""})
         assert compare(laptop, f"pixi {preparation} >&2 && {client} run {options}",
                        "pixi run solver") == f"{version} native env.sh\n"
+        if version == "1" and client == "gpl":
+            assert ".pixi" not in shell(laptop, "gpl ls last 2>&1")

@@ -1,8 +1,8 @@
 #pragma once
 
-#include <optional>
 #include <string>
 #include <vector>
+#include "gpl/core/result.h"
 #include "gpl/probe/lock_file.h"
 #include "gpl/probe/python_env.h"
 
@@ -14,10 +14,10 @@ namespace gpl::probe {
 bool is_uv_lock_stale(const std::string& directory, const LockFile& lock);
 
 /// The packages, as "NAME VERSION", that `uv sync` with these options would add or replace. Local
-/// packages are left out. Returns nothing if uv cannot say.
-std::optional<std::vector<std::string>> pending_uv_packages(const std::string& directory,
-                                                            const std::vector<std::string>& options,
-                                                            const LocalPython& python);
+/// packages are left out. Code::invalid if uv rejects the options or the project.
+Result<std::vector<std::string>> pending_uv_packages(const std::string& directory,
+                                                     const std::vector<std::string>& options,
+                                                     const LocalPython& python);
 
 struct PixiState {
   bool is_lock_stale = false;

@@ -6,6 +6,7 @@
 #include <filesystem>
 
 #include "client/environments/project_python.h"
+#include "client/environments/python_files.h"
 #include "client/environments/uv_selection.h"
 #include "gpl/artifact/chunk.h"
 #include "gpl/attempt/environment_recipe.h"
@@ -267,10 +268,12 @@ std::optional<LockComparison> compare_own_python(const SubmissionRequest& reques
       lock, project, locked.options, probe::installed_package_names(request.python->sites));
   const auto pending = probe::pending_uv_packages(project, locked.options, *request.python);
   for (const std::string& package :
-       pending ? *pending : other_versions(lock, request.python->package_list)) {
+       pending.ok() ? pending.value() : other_versions(lock, request.python->package_list)) {
     std::erase(comparison.missing, package.substr(0, package.find(' ')));
     comparison.missing.push_back(package);
   }
+  if (!pending.ok() && pending.error().code == Code::invalid)
+    comparison.complaint = pending.error().message;
   return comparison;
 }
 
@@ -376,6 +379,9 @@ void add_lock_if_incomplete(SubmissionRequest& request, const AcceptsRequirement
     return;
   warn_of_stale_project(request, voice);
   const std::optional<LockComparison> comparison = compare_own_python(request);
+  if (comparison && !comparison->complaint.empty())
+    voice.complain("warning: the job may get other packages than it asks for. uv says: " +
+                   printable(comparison->complaint));
   if (!comparison || comparison->missing.empty()) return;
   const std::string cause =
       request.python->environment.name + " lacks " + format_package_names(comparison->missing);

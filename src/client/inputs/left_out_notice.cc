@@ -72,6 +72,7 @@ void announce_left_out(const SubmissionRequest& request, const artifact::Selecti
   if (request.python)
     for (const std::string& path : request.python->sources)
       packages.insert(stored_path_at(request.source, path));
+  if (request.tools) packages.insert(stored_path_at(request.source, request.tools->root));
   std::vector<const artifact::Ignored*> items;
   std::vector<std::string> names;
   for (const artifact::Ignored& item : selection.ignored) {

@@ -35,10 +35,11 @@ gpl_top=$(cd "$1" && pwd) gpl_name=$2 gpl_script=$3 gpl_names=("${@:4}")
 gpl_kept=$(declare -p -- "${gpl_names[@]}" 2>/dev/null)
 gpl_libraries=$LD_LIBRARY_PATH gpl_imports=${PYTHONPATH%%:*}
 set --
-[ -e "$gpl_top/.pixi" ] || gpl_unwanted=$gpl_top/.pixi
+gpl_new=()
+for gpl_file in "$gpl_top"/.pixi{/.gitignore,/.condapackageignore,}; do [ -e "$gpl_file" ] || gpl_new+=("$gpl_file"); done
 gpl_hook=$(PATH=$PATH:~/.local/bin:~/.pixi/bin:~/.cargo/bin pixi shell-hook --as-is --shell bash \
   --no-completions --change-ps1 false --manifest-path "$gpl_top" --environment "$gpl_name" 2>&1) || gpl_hook=
-[ -z "$gpl_unwanted" ] || { /bin/rm -f "$gpl_unwanted"/.*ignore; /bin/rmdir "$gpl_unwanted"; } 2>/dev/null
+/bin/rm -fd -- "${gpl_new[@]}" 2>/dev/null
 if [[ $gpl_hook = *'export CONDA_PREFIX='* && $gpl_hook != *'Could not find activation scripts'* ]]; then
   gpl_script=${gpl_hook#*export CONDA_PREFIX=*$'\n'}
 else

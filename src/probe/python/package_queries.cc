@@ -87,13 +87,17 @@ bool is_uv_lock_stale(const std::string& directory, const LockFile& lock) {
          said.find("No solution found") != said.npos;
 }
 
-std::optional<std::vector<std::string>> pending_uv_packages(const std::string& directory,
-                                                            const std::vector<std::string>& options,
-                                                            const LocalPython& python) {
+Result<std::vector<std::string>> pending_uv_packages(const std::string& directory,
+                                                     const std::vector<std::string>& options,
+                                                     const LocalPython& python) {
   std::vector<std::string> words = {"uv", "export", "--frozen", "--no-hashes", "--color=never"};
   words.insert(words.end(), options.begin(), options.end());
   const ProbeAnswer answer = query_tool(std::move(words), directory);
-  if (answer.ending != ProbeAnswer::Ending::exited || answer.number != 0) return std::nullopt;
+  if (answer.ending != ProbeAnswer::Ending::exited || answer.number != 0) {
+    for (const std::string_view line : lines_with_text(answer.err))
+      if (line.starts_with("error: ")) return Error{Code::invalid, std::string(line)};
+    return Error{Code::unsupported, "uv gave no answer"};
+  }
   std::vector<std::string> pending;
   for (const std::string_view line : lines_with_text(answer.out)) {
     const std::size_t marker = line.find(" ; ");
