@@ -888,8 +888,8 @@ uv then bypasses its own cache. An environment that no job uses can be evicted, 
 
 A build gets the worker's compiler settings, and its proxies unless they contain a login. It sees
 the machine's GPUs without holding one. With *hide_other_gpus*, it holds one of the job's GPUs if a
-package has no wheel. uv may still reuse a wheel that it compiled without a GPU; *uv cache clean*
-on that machine removes it.
+package has no wheel. Such a build is never preempted. *uv cache clean* on the worker removes
+wheels that gpl 0.3.0 had compiled without a GPU.
 
 The build is a job of the same owner that reserves no CPUs or memory, and may take 4 hours. If it fails or
 is cancelled, the attempts that waited for it fail with exit code 125. *--retries* repeats the build,

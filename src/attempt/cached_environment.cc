@@ -190,6 +190,10 @@ Status CachedEnvironment::install(const std::string& job_directory,
            name == "PIXI_ENVIRONMENT_NAME";
   });
   variables.push_back("UV_PROJECT_ENVIRONMENT=" + root_);
+  // Where a build holds a card, the usual cache has wheels that were compiled without one.
+  if (!posix::value_in(variables, "GPL_GPUS").value_or("").empty() &&
+      !posix::value_in(variables, "UV_CACHE_DIR") && !posix::value_in(variables, "UV_OFFLINE"))
+    variables.push_back("UV_CACHE_DIR=" + std::string(ancestor_of(directory_, 2)) + "/uv-gpu");
   const std::string project = job_directory + "/" + project_prefix(locked_);
   posix::Command command{install_arguments(locked_, recipe.value().lock), std::move(variables),
                          uses_pixi(locked_) ? directory_ + "/" + build_tree : project};

@@ -36,6 +36,10 @@ bool is_ready(const ClusterState& state, JobId job, Instant now) {
 
 /// A job that has failed or was refused needs a pass to choose its place.
 bool can_go_ahead(const ClusterState& state, const JobRecord& job, Instant now) {
+  // A build may need the card of the slot.
+  if (const auto& locked = *job.description->requirement.locked;
+      locked && *locked->compiles_for_gpu)
+    return false;
   return allows_assigning_ahead(*job.description) && job.refused_by.empty() &&
          running_build(state, job) == nullptr && !*job.failure_history &&
          is_ready(state, job.id, now);

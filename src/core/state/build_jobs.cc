@@ -46,6 +46,17 @@ JobId find_shared_build(const State& state, const JobRecord& subject, PeerId pee
   return found;
 }
 
+/// Whether the assignment's devices are free once these tasks have left it.
+bool releases_devices(const State& state, const PlacedTasks& placed, TaskRange tasks) {
+  bool is_shared = false;
+  for_each_of(state.index.by_peer, placed.peer, [&](AttemptId id) {
+    is_shared = is_shared || (id != placed.name.attempt &&
+                              state.placed.find(id)->slot_name() == placed.slot_name());
+  });
+  return !is_shared && !*placed.is_preempted && placed.tasks.size() == 1 &&
+         tasks.contains(placed.tasks.front().first) && tasks.contains(placed.tasks.front().last);
+}
+
 JobId start_build(State& state, StateChange& change, const PlacedTasks& placed,
                   const FailedToStart& request, Instant at) {
   Allocation allocation;
@@ -101,6 +112,10 @@ bool update_builds(State& state, StateChange& change, const PlacedTasks& placed,
   }
   const PeerRecord& peer = *state.peers.find(placed.peer);
   if (job.cancelled || peer.down_at || !peer.offer.closed.empty()) return true;
+  // The last task to leave starts such a build.
+  if (*std::get<FailedToStart>(end.outcome).lends_gpu &&
+      !releases_devices(state, placed, end.tasks))
+    return true;
   EnvironmentBuild build{placed.peer, find_shared_build(state, job, placed.peer), 1};
   if (build.job == JobId{})
     build.job = start_build(state, change, placed, std::get<FailedToStart>(end.outcome), at);
