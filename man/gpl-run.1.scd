@@ -874,8 +874,9 @@ not known before the build.
 against GPUs and drivers.
 
 Editable packages, and with pixi all local ones, are imported from the job's copy. uv installs them
-with their build backends, but extensions that those compile in place are not kept. With pixi, or if
-a backend fails, they get only the scripts and entry points of their _pyproject.toml_, and a dynamic
+with their build backends, which fix a dynamic version at that time. Files that a backend writes into
+the project are not kept. With pixi, meson-python or scikit-build-core, or if a backend fails,
+they get only the scripts and entry points of their _pyproject.toml_, and a dynamic
 version reads as 0.
 uv builds any other local package into the environment.
 

@@ -99,25 +99,26 @@ std::string site_packages_in(const std::string& root) {
   return "";
 }
 
-/// Lets uv install the editable packages, and points them at the copy of whichever job runs. An
-/// installation needs the project's build backend, which a worker without a network may lack.
-Status install_editables(posix::Command uv, const LockedEnvironment& locked,
-                         const probe::LockFile& lock, const std::string& root) {
+/// Lets uv install an editable package, and points it at the copy of whichever job runs. That needs
+/// the project's build backend, which a worker without a network may lack.
+Status install_editable(posix::Command uv, const LockedEnvironment& locked, const std::string& path,
+                        const std::string& root) {
+  std::error_code missing;
+  const std::string real =
+      std::filesystem::canonical(std::filesystem::path(uv.working_folder) / path, missing);
+  if (missing) return Error{Code::not_found, "it is not among the job's files"};
+  const std::string manifest = probe::read_toml_file(real + "/pyproject.toml").value_or("");
+  if (manifest.find("mesonpy") != manifest.npos ||
+      manifest.find("scikit_build_core") != manifest.npos)
+    return Error{Code::unsupported, "its backend needs the build directory, which jobs do not get"};
+  uv.argv = {
+      "uv",         "pip", "install", "--no-deps", "--reinstall", "--python", root + "/bin/python",
+      "--editable", real};
+  if (Status installed = run_package_tool(uv, true); !installed.ok() || path.starts_with('/'))
+    return installed;
+  const probe::MovedSources moved = {
+      {real, probe::in_job_directory("/" + path_in_job(locked, path))}};
   const std::filesystem::path site = site_packages_in(root);
-  uv.argv = {"uv", "pip", "install", "--no-deps", "--reinstall", "--python", root + "/bin/python"};
-  probe::MovedSources moved;
-  for (const probe::LockedPackage& package : lock.packages) {
-    std::error_code missing;
-    if (package.source != probe::LockedPackage::Source::editable) continue;
-    const std::string real = std::filesystem::canonical(
-        std::filesystem::path(uv.working_folder) / package.path, missing);
-    if (missing) return Error{Code::not_found, package.path + " is not among the job's files"};
-    uv.argv.insert(uv.argv.end(), {"--editable", real});
-    if (!package.path.starts_with('/'))
-      moved[real] = probe::in_job_directory("/" + path_in_job(locked, package.path));
-  }
-  if (!lock.builds(probe::LockedPackage::Source::editable)) return success();
-  if (Status installed = run_package_tool(uv, true); !installed.ok()) return installed;
   for (const std::string& name : names_in_directory(site)) {
     constexpr std::size_t max_finder_bytes = std::size_t{1} << 20U;
     if (!probe::may_locate_sources(name)) continue;
@@ -205,20 +206,19 @@ Status CachedEnvironment::install(const std::string& job_directory,
 
   const std::filesystem::path site = site_packages_in(root_);
   if (site.empty()) return success();
-  bool has_editables = false;
-  if (!uses_pixi(locked_)) {
-    const Status installed = install_editables(command, locked_, recipe.value().lock, root_);
-    has_editables = installed.ok();
-    if (!has_editables && !is_quiet)
-      (void)posix::write_all(STDERR_FILENO,
-                             "gpl: warning: the project is imported without being installed: " +
-                                 installed.error().message + "\n");
-  }
-  // The search path stays, so that a module which is added later needs no build.
+  for (const probe::LockedPackage& package : recipe.value().lock.packages)
+    if (package.source == probe::LockedPackage::Source::editable && !uses_pixi(locked_))
+      if (const Status done = install_editable(command, locked_, package.path, root_);
+          !done.ok() && !is_quiet)
+        (void)posix::write_all(STDERR_FILENO, "gpl: warning: " + package.name +
+                                                  " is imported without being installed: " +
+                                                  done.error().message + "\n");
+  // The search path is always written, so that a module which is added later needs no build.
+  const std::vector<std::string> installed = probe::installed_package_names({site.string()});
   for (const auto& [name, content] : recipe.value().site_files)
-    if (!has_editables || name.ends_with(".pth"))
+    if (name.ends_with(".pth") ||
+        std::ranges::count(installed, normalised_package_name(name.substr(0, name.find('-')))) == 0)
       if (Status written = write_build_file(site / name, content); !written.ok()) return written;
-  if (has_editables) return success();
   for (const auto& [name, content] : recipe.value().scripts)
     if (Status written = write_build_file(root_ + "/bin/" + name, content, 0755); !written.ok())
       return written;
