@@ -66,6 +66,26 @@ TEST_CASE("a job without a lock file also ends if its only suitable machine keep
   CHECK(lab.record(job).ended_at.has_value());
 }
 
+TEST_CASE("a build takes a card only when the last task of a batch has left it") {
+  Lab lab({machine(4, {8})});
+  lab.apply(command::SetFeatureLevel{5, lab.now()});
+  const JobId job = lab.submit(locked(array_of(2, for_cards(1))));
+  REQUIRE(lab.assigned(job) == 1);
+  const PlacedTasks first = *lab.state.find_placed(lab.state.placed_of(job).front());
+  lab.refuse(job, {2, 127, "absent", false, true});
+  lab.apply(
+      command::Place{job,
+                     {tasks_of(lab.record(job).description->shape), first.peer, first.allocation},
+                     lab.now()});
+  for (const std::size_t builds : {0U, 1U}) {
+    lab.refuse(job, {16, 125, "", true, false, true});
+    REQUIRE(lab.record(job).builds->size() == builds);
+  }
+  const JobId build = lab.record(job).builds->front().job;
+  CHECK(lab.state.find_placed(lab.state.placed_of(build).front())->allocation.devices ==
+        first.allocation.devices);
+}
+
 TEST_CASE("a single task moves to another machine only if its build is lost") {
   Lab lab({machine(4), machine(4)});
   const JobId job = lab.submit(locked(for_cpus(1)));
