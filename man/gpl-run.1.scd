@@ -775,7 +775,7 @@ A machine declines a task if it lacks _COMMAND_ or a program of *--needs*, the i
 such a script, or a library that the Linux loader requires. The task then waits for another
 machine, and uses no retry. If every reachable machine that fits declines, the job ends with
 exit code 127, unless a drained or unreachable one has already run a task of it. The test happens when a task starts, so *--explain* ignores it.
-Only *--needs* counts for batch scripts, functions, sessions, jobs with *--nodes*, and a
+Only *--needs* counts for batch scripts, functions, sessions, and a
 _COMMAND_ that is a placeholder or a wrapper such as *uv run*.
 
 *gpl run* and *gpl wait* warn if the tasks of an array ran different builds of these programs.

@@ -386,7 +386,8 @@ Status AttemptRun::prepare_command() {
     if (cache_) container_->share_directory(cache_->path());
     container_->wrap(command.value(), terminal.has_value());
   }
-  program_ = command.value().argv.front();
+  // A gang's command follows `gpl __node`.
+  if (*order_.may_decline) program_ = command.value().argv.at(is_gang(order_.description) ? 2 : 0);
   if (terminal) give_terminal(*terminal, command.value().argv);
   // With devices, `check_cards` may have the command built again, which needs the secrets.
   if (order_.allocation.devices.empty())

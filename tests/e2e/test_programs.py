@@ -38,6 +38,7 @@ def compile_c(path, code, *options):
 @pytest.mark.parametrize("name", ["lab1", "lab2"])
 def test_tasks_go_to_the_machine_with_their_program_without_a_retry(laptop, name):
     assert laptop("run", "--stdin", "--", f"only-{name}", input="in", text=True).stdout == f"{name}:1 in\n"
+    assert f"{name}:1" in succeeds(laptop, "run", "--nodes", "1-2", "--", f"only-{name}").stdout
     write_files(laptop.work, {"script": f"#!/usr/bin/env only-{name}\n"}, 0o755)
     for command in (["--", "./script"], ["--needs", f"only-{name}", "--", "sh", "-c", f"only-{name}"]):
         assert succeeds(laptop, "run", "--array", "1-6", *command).stdout.count(f"{name}:1") == 6

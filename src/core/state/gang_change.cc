@@ -144,7 +144,8 @@ void GangChange::end_single_gang(JobId id) {
   gang.failures = step.attempts.count;
   const bool is_searching = needs_shared_directory(job.description->spec) && gang.was_refused &&
                             std::holds_alternative<FailedToStart>(outcome);
-  if (asks_for_build(outcome) || is_searching) --gang.number;  // no rank has started
+  if (asks_for_build(outcome) || lacks_program(outcome) || is_searching)
+    --gang.number;  // no rank has started
   for (const Instant from : waiting_from(state_.waiting, id))
     take_runs(state_.waiting, id, all, from);
   add_run(state_.waiting, WaitingTasks{id, all, retry_time(change_.at_, gang.number, outcome)});

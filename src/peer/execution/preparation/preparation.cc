@@ -32,13 +32,15 @@ std::string unused_gpu_warning(const Lender& lender, const AttemptOrder& order) 
 
 /// As a last resort the command starts unchecked, so a mistake of the check costs only placement.
 /// A refusal counts for the whole job, so all tasks must have the same program.
-bool may_decline(const ClusterState& state, const JobRecord& record, const Allocation& allocation) {
+bool may_decline(const ClusterState& state, const JobRecord& record, const Allocation& allocation,
+                 PeerId self) {
   const JobDescription& job = *record.description;
   return record.feature_level() >= decltype(AttemptOrder::may_decline)::added_in &&
          !*allocation.is_last_resort && job.requirement.on.empty() && !*job.requirement.image &&
-         !job.spec.calls && !*job.spec.batch && !*job.spec.is_session && !is_gang(job) &&
-         !is_build(job) && !is_notification(job) &&
-         job.spec.command.front().find('{') == std::string::npos && state.peers().size() > 1;
+         !job.spec.calls && !*job.spec.batch && !*job.spec.is_session &&
+         !(record.gang && refuses_permanently(record.refused_by, self)) && !is_build(job) &&
+         !is_notification(job) && job.spec.command.front().find('{') == std::string::npos &&
+         state.peers().size() > 1;
 }
 
 void let_read(std::optional<Isolation>& isolation, const std::string& directory) {
@@ -70,7 +72,8 @@ void Preparation::begin(TasksOrder order) {
   if (const JobRecord* job =
           state != nullptr ? state->find_job(entry->second.order.job) : nullptr) {
     entry->second.submitter = job->submitter;
-    entry->second.order.may_decline = may_decline(*state, *job, entry->second.order.allocation);
+    entry->second.order.may_decline =
+        may_decline(*state, *job, entry->second.order.allocation, deps_.local.identity.peer);
   }
   const std::string reason = deps_.faults.unreachable_data(entry->second.order.job, first.task);
   reason.empty() ? find_values(first, entry->second) : give_back(first, reason);
