@@ -416,6 +416,7 @@ struct NestedCalls {
   std::set<JobId> awaited;  ///< the task is blocked until one of these makes progress
 };
 
+class RecentRequests;
 struct State;
 
 /// The replicated state machine: jobs, placings, peers. Deterministic: the same commands in the
@@ -465,6 +466,8 @@ class ClusterState {
   std::size_t placeable_before(const QueuePlace& place, std::size_t at_most) const;
   /// The number of changes to the records of peers since this object was created.
   std::uint64_t peer_changes() const;
+  /// The requests of the latest GPU jobs that this object has seen.
+  const RecentRequests& recent_requests() const;
   /// The number of times that a job became placeable since this object was created.
   std::uint64_t queue_entries() const;
   /// The places of those after the first `seen`, or nothing if they are no longer all known.

@@ -38,9 +38,9 @@ struct KeptPeer {
   std::optional<Instant> free_by;  ///< as it was known when the round came to the job
 };
 
-/// Decides what starts where: by priority, then age; on the fullest peer that fits, with the least
-/// capable devices that serve. The first job that cannot start now reserves its peers: what is
-/// behind it may start there only beside it, or when its time limit lets it end before.
+/// Decides what starts where: by priority, then age, on the least capable devices that serve, and
+/// where the fewest GPUs become unusable. The first job that cannot start now reserves its peers
+/// (core/place/reservation.h).
 ///
 /// If several people have queued jobs, they take turns by fair share (core/place/fair_pass.h).
 ///

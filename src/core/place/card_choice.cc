@@ -23,8 +23,10 @@ auto capability_of(const DeviceCandidate* card) {
 
 auto preference_of(const DeviceCandidate* card) {
   constexpr std::uint64_t noticeable_bytes = std::uint64_t{512} << 20U;
-  return std::tuple(drawbacks_of(card), outside_eighths(*card->device), capability_of(card),
-                    card->device->outside_bytes->value_or(0) / noticeable_bytes);
+  return std::tuple(
+      drawbacks_of(card), outside_eighths(*card->device), capability_of(card),
+      card->device->outside_bytes->value_or(0) / noticeable_bytes,
+      card->sharers.empty() ? std::numeric_limits<std::uint64_t>::max() : card->left_bytes());
 }
 
 std::int64_t link_between(const DeviceCandidate* one, const DeviceCandidate* other) {

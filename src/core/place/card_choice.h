@@ -15,6 +15,7 @@ std::uint32_t outside_eighths(const Accelerator& device);
 /// and is sorted with the least capable first.
 ///
 /// It prefers cards on which the job has not failed, then the least used, then the least capable.
+/// A share goes to the fullest shared card.
 /// Among equals it takes the best-connected set that breaks the fewest links to other free cards.
 Candidates choose_cards(Candidates ready, std::size_t count);
 

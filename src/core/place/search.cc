@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <string_view>
+#include <tuple>
 #include <utility>
 
 #include "core/place/card_choice.h"
+#include "core/place/fragmentation.h"
 #include "core/state/state_change.h"
 #include "gpl/core/scheduler.h"
 
@@ -37,6 +39,31 @@ Drawbacks drawbacks_in(const PeerView& view, const Requirement& asked,
   return drawbacks;
 }
 
+Rank rank_of(Room& room, const Allocation& allocation, const RecentRequests& recent) {
+  const PeerView& view = room.view();
+  Rank rank;
+  for (const Accelerator& device : view.accelerators) {
+    if (allocation.devices.empty() && device.usable && !*device.drained)
+      rank.has_unwanted_gpus = true;
+    if (!is_claimed(allocation, device)) continue;
+    rank.device_memory = std::max(rank.device_memory, device.memory_bytes.value_or(0));
+    rank.capability =
+        std::max(rank.capability, device.compute_capability.value_or(ComputeCapability{}));
+  }
+  const std::uint64_t held = view.memory_held_bytes + allocation.host_bytes();
+  rank.memory_left = view.host.memory_bytes - std::min(view.host.memory_bytes, held);
+  rank.cpus_left = room.free_cpus() - allocation.cpus;
+
+  const FreeCapacity left(view, allocation);
+  rank.lost_gpus = FreeCapacity(view, {}).usable_gpus(recent) - left.usable_gpus(recent);
+  constexpr std::int64_t precision = 1 << 20;
+  if (allocation.devices.empty())
+    rank.gpus_per_cpu = left.gpus() * precision / (std::max<std::int64_t>(rank.cpus_left, 0) + 1);
+  else
+    rank.gpus_left = left.gpus();
+  return rank;
+}
+
 }  // namespace
 
 bool lacks_free_gpus(const Requirement& asked, const PeerView& view) {
@@ -50,32 +77,6 @@ bool lacks_free_gpus(const Requirement& asked, const PeerView& view) {
     if (std::ranges::none_of(view.holds, takes_it_all)) --missing;
   }
   return missing > 0 && !view.holds.empty();
-}
-
-Rank rank_of(const Room& room, const PeerView& view, const Allocation& allocation) {
-  std::uint64_t device_memory = 0;
-  ComputeCapability capability;
-  std::size_t usable = 0;
-  std::size_t left = 0;
-  for (const Accelerator& device : view.accelerators) {
-    const bool claimed = is_claimed(allocation, device);
-    if (claimed) {
-      device_memory = std::max(device_memory, device.memory_bytes.value_or(0));
-      capability = std::max(capability, device.compute_capability.value_or(ComputeCapability{}));
-    }
-    if (!device.usable || *device.drained) continue;
-    ++usable;
-    if (!claimed && !is_held(view, device)) ++left;
-  }
-  const std::uint64_t held = view.memory_held_bytes + allocation.host_bytes();
-  const std::uint64_t memory_left = view.host.memory_bytes - std::min(view.host.memory_bytes, held);
-  return {device_memory,
-          capability,
-          allocation.devices.empty() && usable > 0,
-          room.free_cpus() - allocation.cpus,
-          memory_left,
-          left,
-          room.peer()};
 }
 
 Fit Search::judge_in(const Requirement& asked, Room& room) {
@@ -120,7 +121,7 @@ void Search::look(Wish& wish, std::size_t number) {
   seen.could_fit = fit.fits() || fit.will_fit();
   if (!fit.fits()) return;
   seen.allocation = allocation_of(wish.asked, *fit.placement, room.view());
-  seen.rank = rank_of(room, room.view(), *seen.allocation);
+  seen.rank = rank_of(room, *seen.allocation, *recent_);
   seen.drawbacks = drawbacks_in(room.view(), wish.asked, *seen.allocation);
   seen.lacking_bytes = lacking_bytes(room.view(), wish.asked);
 }
@@ -162,17 +163,24 @@ std::optional<std::size_t> Search::best(Wish& wish, const Locality& locality,
   }
   wish.fits_nowhere = fitting.empty();  // rooms only become smaller
   const auto order = [&](std::size_t room) {
-    const auto& [memory, capability, unwanted, cpus, memory_left, devices, peer] =
-        wish.seen[room].rank;
+    const Rank& rank = wish.seen[room].rank;
+    const PeerId peer = rooms_[room].peer();
     const std::uint64_t lacking =
         (peer == home ? 0 : wish.seen[room].lacking_bytes) + locality.lacking_input_bytes(peer);
     Drawbacks drawbacks = wish.seen[room].drawbacks;
     if (!is_gang && wish.asked.gpus < 2) drawbacks.has_lost_card = false;
-    return std::tuple(drawbacks, memory, capability, unwanted, lacking, cpus, peer != home,
-                      memory_left, devices, peer);
+    // Less than this arrives within seconds, which is not worth stranding a GPU.
+    constexpr std::uint64_t slow_transfer_bytes = std::uint64_t{256} << 20U;
+    return std::tuple(drawbacks, rank.device_memory, rank.capability, rank.has_unwanted_gpus,
+                      lacking / slow_transfer_bytes, rank.lost_gpus, rank.gpus_left, lacking,
+                      rank.gpus_per_cpu, rank.cpus_left, peer != home, rank.memory_left, peer);
   };
-  std::sort(fitting.begin(), fitting.end(),
-            [&](std::size_t a, std::size_t b) { return order(a) < order(b); });
+  // The best room is usually allowed, which saves sorting the others.
+  if (fitting.empty()) return std::nullopt;
+  const auto first = std::ranges::min_element(fitting, {}, order);
+  if (lets(*first)) return *first;
+  fitting.erase(first);
+  std::ranges::sort(fitting, {}, order);
   const auto found = std::find_if(fitting.begin(), fitting.end(), lets);
   if (found == fitting.end()) return std::nullopt;
   return *found;

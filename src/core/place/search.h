@@ -20,16 +20,17 @@ namespace gpl {
 /// A cheap test that saves a call of `judge`: true only if too few GPUs are left for the job.
 bool lacks_free_gpus(const Requirement& asked, const PeerView& view);
 
-/// How good a place is: the least of these is taken. The least capable devices come first, then the
-/// fullest peer: what is left free is of most use where it is in one piece.
-using Rank = std::tuple<std::uint64_t,      // memory of the largest device
-                        ComputeCapability,  // the newest
-                        bool,               // devices that the job does not want
-                        std::int64_t,       // processors left
-                        std::uint64_t,      // memory left
-                        std::size_t,        // devices left
-                        PeerId>;
-Rank rank_of(const Room& room, const PeerView& view, const Allocation& allocation);
+/// How good a place is. Less is better, and Search::best has the order of the members.
+struct Rank {
+  std::uint64_t device_memory = 0;  ///< of the largest card that the job gets
+  ComputeCapability capability;     ///< of the newest
+  bool has_unwanted_gpus = false;
+  std::int64_t lost_gpus = 0;     ///< the decrease of FreeCapacity::usable_gpus
+  std::int64_t gpus_left = 0;     ///< only for a job with GPUs
+  std::int64_t gpus_per_cpu = 0;  ///< of what is left; only for a job without GPUs
+  std::int64_t cpus_left = 0;
+  std::uint64_t memory_left = 0;
+};
 
 /// What speaks against a place, whatever its rank. The members are in the order of their weight.
 struct Drawbacks {
@@ -84,7 +85,10 @@ struct Locality {
 class Search {
  public:
   Search(const ClusterState& state, Instant now, const std::set<PeerId>& away)
-      : now_(now), rooms_(open_rooms(state, away)), has_busy_gpu_(finds_busy_gpu(state)) {}
+      : recent_(&state.recent_requests()),
+        now_(now),
+        rooms_(open_rooms(state, away)),
+        has_busy_gpu_(finds_busy_gpu(state)) {}
 
   std::vector<Room>& rooms() { return rooms_; }
   const std::vector<Room>& rooms() const { return rooms_; }
@@ -101,10 +105,6 @@ class Search {
   Wish& wish_for(const Requirement& requirement);
   /// The number of the best room that fits and that `lets` (it is asked of the best first, with the
   /// number of the room), or nothing.
-  ///
-  /// The fewest drawbacks come first. Where the devices are as good, who lacks least of the data
-  /// comes first. Of peers on which as many processors and devices are left, `home` comes first:
-  /// its files are there, and nothing has to come from elsewhere.
   std::optional<std::size_t> best(Wish& wish, const Locality& locality,
                                   const std::function<bool(std::size_t)>& lets,
                                   bool is_gang = false);
@@ -113,6 +113,7 @@ class Search {
   bool finds_busy_gpu(const ClusterState& state) const;
   void look(Wish& wish, std::size_t room);
 
+  const RecentRequests* recent_;
   Instant now_;
   std::vector<Room> rooms_;
   bool has_busy_gpu_;

@@ -211,6 +211,10 @@ std::size_t ClusterState::placeable_before(const QueuePlace& place, std::size_t 
 
 std::uint64_t ClusterState::peer_changes() const { return state_->index.peer_changes; }
 
+const RecentRequests& ClusterState::recent_requests() const {
+  return state_->index.recent_requests;
+}
+
 std::uint64_t ClusterState::queue_entries() const { return state_->index.queue_entries; }
 
 std::optional<std::vector<QueuePlace>> ClusterState::queue_entries_after(std::uint64_t seen) const {

@@ -64,6 +64,7 @@ bool has_task(const std::vector<TaskRange>& ranges, TaskId task) {
 
 void StateIndex::add_live(const JobRecord& job) {
   requests.emplace(job.request, job.id);
+  recent_requests.add(job.description->requirement);
   if (const auto begin = begin_time_of(job.description->spec); begin && *job.is_deferred)
     deferred.emplace(*begin, job.id);
   if (is_service(*job.description)) services.emplace(job.description->spec.name, job.id);

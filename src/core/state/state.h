@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/place/fragmentation.h"
 #include "core/place/peer_load.h"
 #include "core/state/parted_table.h"
 #include "gpl/core/attempt.h"
@@ -149,6 +150,7 @@ struct StateIndex {
   std::uint64_t peer_changes = 0;
   std::uint64_t queue_entries = 0;
   std::deque<QueuePlace> latest_entries;  ///< into `placeable`, oldest first
+  RecentRequests recent_requests;
   ClusterState::Ends ends;
   std::set<std::pair<JobId, JobId>> dependents;       ///< (job, one that depends on it and lives)
   std::set<std::pair<JobId, JobId>> task_dependents;  ///< those among them with After::each
