@@ -43,8 +43,10 @@ A service counts for its owner. Under a rootless worker, a job that is submitted
 inside another job counts for the worker's account. A MIG slice or a *--gpu-share* job
 counts as a whole GPU, and all GPU models count the same.
 
-A large or multi-node job reserves machines when its turn comes, and keeps them until it
-starts. Meanwhile, each person with less usage can start one task ahead of it. Queue
+A large or multi-node job reserves machines when its turn comes, and moves to others that
+are likely to be free sooner. Preemptible jobs, and jobs whose time limit ends first, still
+run there. It reserves no machine on which a service or a session without a time limit is
+in its way. Each person with less usage can start one task ahead of it. Queue
 positions are estimates, because the order changes with usage.
 
 # OPTIONS

@@ -186,4 +186,70 @@ TEST_CASE("a stream of small jobs does not starve a large one") {
   CHECK(turns < 20);
 }
 
+TEST_CASE("a reservation leaves a job that does not end, and then stays until its job starts") {
+  for (const bool has_limit : {false, true}) {
+    Scene scene({machine(4), machine(4), machine(4)});
+    scene.run(has_limit ? with_limit(seconds(600'000), for_cpus(4)) : for_cpus(4), PeerId{1},
+              {4, 0, {}, ""});
+    std::vector<JobId> small;
+    small.reserve(8);
+    for (std::uint64_t i = 0; i < 8; ++i) small.push_back(scene.run_on_cpus(1, PeerId{2 + i % 2}));
+    const JobId large = scene.submit(for_cpus(4));
+    for (std::size_t minute = 0; minute < 60 && scene.waits(large); ++minute) {
+      scene.now_ms += 60'000;
+      scene.end(small[minute]);
+      small.push_back(scene.submit(for_cpus(1)));
+      scene.pass();
+    }
+    CHECK(!scene.waits(large));
+  }
+}
+
+TEST_CASE("preemptible jobs use reserved cards until the holder can start") {
+  Scene scene;
+  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
+  scene.add(machine(8, {24, 24, 24}));
+  const JobId running = scene.submit(with_limit(seconds(60), for_cards(1)));
+  const JobId large = scene.submit(for_cards(3));
+  JobDescription job = for_cards(1);
+  job.preemptible = true;
+  const JobId filler = scene.submit(job);
+  scene.pass();
+  REQUIRE(!scene.waits(filler));
+
+  // The filler has no limit, but does not hide when the holder starts.
+  scene.start(running);
+  const JobId quick = scene.submit(with_limit(seconds(30), for_cards(1)));
+  CHECK(scene.pass().preemptions.empty());
+  REQUIRE(!scene.waits(quick));
+
+  scene.end(quick);
+  scene.end(running);
+  const JobId late = scene.submit(job);
+  CHECK(scene.pass().preemptions.size() == 1);
+  CHECK(scene.waits(late));
+  scene.end(filler);
+  scene.pass();
+  CHECK(!scene.waits(large));
+}
+
+TEST_CASE("a session without a limit idles neither a card nor its owner's cap") {
+  for (const bool has_cap : {false, true})
+    for (const bool has_limit : {false, true}) {
+      Scene scene;
+      scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
+      scene.add(machine(8, {24, 24}));
+      if (has_cap) scene.apply(command::SetQuota{{std::nullopt, {.gpus = 2}}, scene.now()});
+      JobDescription session = for_cards(1);
+      session.spec.command = {"gpl", "dev"};
+      session.spec.port->emplace();
+      scene.submit(has_limit ? with_limit(seconds(60), session) : session);
+      scene.pass();
+      scene.submit(for_cards(2));
+      const JobId small = scene.submit(for_cards(1));
+      scene.pass();
+      CHECK(scene.waits(small) == has_limit);
+    }
+}
+
 }  // TEST_SUITE("scheduler reservation")

@@ -36,6 +36,12 @@ struct KeptPeer {
   QueuePlace job;
   std::set<PeerId> peers;
   std::optional<Instant> free_by;  ///< as it was known when the round came to the job
+  Instant waits_since = {};
+  Instant chosen_at = {};  ///< when `peers` last changed
+  Instant examined_at = {};
+
+  /// Each task of an array has a wait of its own.
+  void start_waiting(Instant now) { waits_since = chosen_at = examined_at = now; }
 };
 
 /// Decides what starts where: by priority, then age, on the least capable devices that serve, and

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "core/place/exclusive_demand.h"
+#include "core/place/room.h"
 #include "core/state/state.h"
 #include "gpl/core/fair_share.h"
 
@@ -59,17 +60,27 @@ bool QuotaLedger::may_earmark(const JobRecord& job) const {
          state_.accounts().quota_of(person_of(job)).caps != Quota{}.caps;
 }
 
+ResourceAmounts QuotaLedger::permanent_use_of(std::string_view person) {
+  if (!permanent_) {
+    permanent_.emplace();
+    for (const PeerId peer : state_.peers())
+      for (const AttemptId id : state_.placed_on(peer)) {
+        const PlacedTasks& placed = *state_.find_placed(id);
+        const JobRecord& job = *state_.find_job(placed.job);
+        if (!is_service(*job.description) && !is_unlimited_session(job)) continue;
+        ResourceAmounts& use = (*permanent_)[person_of(job)];
+        use = use + amounts_of(placed.allocation);
+      }
+  }
+  return (*permanent_)[person];
+}
+
 void QuotaLedger::earmark(const JobRecord& job) {
   if (!may_earmark(job)) return;
   const std::string_view person = person_of(job);
-  // Services may never release their part, so a job that needs it must not block the others.
-  ResourceAmounts permanent;
-  for (const auto& [name, service] : state_.services())
-    if (person_of(*state_.find_job(service)) == person)
-      for (const AttemptId id : state_.placed_of(service))
-        permanent = permanent + amounts_of(state_.find_placed(id)->allocation);
+  // A job that needs the part of a service or session must not block the others.
   const ResourceAmounts demand = least_demand_of(state_, *job.description, job.refused_by);
-  if (fits_caps(state_.accounts().quota_of(person).caps, permanent, demand))
+  if (fits_caps(state_.accounts().quota_of(person).caps, permanent_use_of(person), demand))
     earmarks_[std::string(person)] = {place_of(job), demand};
 }
 

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string_view>
 
 #include "gpl/core/cluster_state.h"
@@ -33,10 +34,12 @@ class QuotaLedger {
 
  private:
   CurrentUse planned_for(std::string_view person) const;
+  ResourceAmounts permanent_use_of(std::string_view person);
 
   const ClusterState& state_;
   Earmarks& earmarks_;
   std::map<std::string_view, CurrentUse> planned_;
+  std::optional<std::map<std::string_view, ResourceAmounts>> permanent_;
 };
 
 }  // namespace gpl

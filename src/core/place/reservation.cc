@@ -28,9 +28,10 @@ PeerView held_from_behind(const ClusterState& state, const QueuePlace& place,
     const JobRecord& job = *state.find_job(placed.job);
     const QueuePlace other{job.description->priority, job.id};
     if (*job.description->preemptible && !*waiting.description->preemptible) continue;
-    if (!is_service(*job.description) && person_of(job) != person_of(waiting))
+    const bool stays = is_service(*job.description) || is_unlimited_session(job);
+    if (!stays && person_of(job) != person_of(waiting))
       unordered.push_back(&placed);
-    else if (place < other || is_service(*job.description))
+    else if (place < other || stays)
       hold(beside, placed.job, placed.allocation);
   }
   // Other people's jobs have no fixed order relative to this one. The newest that fit beside it
@@ -44,12 +45,77 @@ PeerView held_from_behind(const ClusterState& state, const QueuePlace& place,
   return beside;
 }
 
+/// The peer without the jobs that `waiting` can preempt. Returns nothing if it has none.
+std::optional<PeerView> without_preemptible(const ClusterState& state,
+                                            const JobDescription& waiting, Room& room) {
+  std::optional<PeerView> view;
+  if (*waiting.preemptible || state.preemptible_assignments().empty()) return view;
+  for (const AttemptId id : state.placed_on(room.peer())) {
+    if (!state.preemptible_assignments().contains(id)) continue;
+    const PlacedTasks& placed = *state.find_placed(id);
+    release_in_view(view ? *view : view.emplace(room.view()), placed.allocation);
+    std::erase_if(view->loads, [name = name_of_job(placed.job)](const LoadHold& load) {
+      return load.holder == name;
+    });
+  }
+  return view;
+}
+
+/// Guesses how long a job would wait for jobs without time limits: the sum of the ages of the
+/// newest ones that must end. A job that has run for long tends to run for long, and waiting for
+/// many jobs idles the cards of those that end first.
+Duration guess_wait(const ClusterState& state, const JobDescription& waiting, PeerId peer,
+                    const PeerView& view, const Fit& fit, Instant now) {
+  const Requirement& asked = waiting.requirement;
+  std::int64_t gpus = asked.gpus - FreeCapacity(view, {}).gpus() / FreeCapacity::whole_gpu;
+  // The free cards may be unsuitable.
+  if (std::ranges::count(fit.reasons, ReasonCode::gpu_held, &Reason::code) > 0)
+    gpus = std::max<std::int64_t>(gpus, 1);
+  std::int64_t cpus = std::int64_t{view.cpus_held} +
+                      (*asked.is_exclusive ? 0 : asked.cpus.value_or(1) - view.host.cpus);
+  const std::uint64_t spare = view.host.memory_bytes - asked.memory_bytes.value_or(0);
+  std::uint64_t memory = view.memory_held_bytes - std::min(view.memory_held_bytes, spare);
+
+  constexpr Duration max_age = seconds(std::int64_t{365} * 86'400);
+  Duration sum;
+  const std::vector<AttemptId> assignments = state.placed_on(peer);
+  for (auto id = assignments.rbegin(); id != assignments.rend(); ++id) {
+    if (gpus <= 0 && cpus <= 0 && memory == 0) break;
+    const PlacedTasks& placed = *state.find_placed(*id);
+    const JobRecord& job = *state.find_job(placed.job);
+    const Allocation& held = placed.allocation;
+    const bool helps = (gpus > 0 && !held.devices.empty()) || (cpus > 0 && held.cpus > 0) ||
+                       (memory > 0 && held.host_bytes() > 0);
+    if (!helps || is_service(*job.description) || is_unlimited_session(job) ||
+        (*job.description->preemptible && !*waiting.preemptible))
+      continue;
+    sum.count_ms += std::clamp(now - placed.placed_at, Duration{}, max_age).count_ms;
+    // A share may leave others on its card.
+    if (held.devices.empty() || !held.devices.front().shared_memory_bytes || asked.gpu_share)
+      gpus -= std::ssize(held.devices);
+    cpus -= held.cpus;
+    memory -= std::min(memory, held.host_bytes());
+  }
+  return sum;
+}
+
+/// A job keeps its peers for at least as long as it had waited when it chose them. These periods
+/// double, so one of them outlasts the jobs there, and moving cannot starve the job.
+bool may_move_reservation(const KeptPeer& kept, Instant now) {
+  // A gang that moved at once would take every machine that becomes free, and leave it idle.
+  constexpr Duration min_gang_period = seconds(std::int64_t{6} * 3600);
+  const Duration period = std::max(kept.chosen_at - kept.waits_since,
+                                   kept.peers.size() > 1 ? min_gang_period : Duration{});
+  return now > kept.examined_at && now - kept.chosen_at >= period;
+}
+
 }  // namespace
 
 Reservation::Reservation(const ClusterState& state, const QueuePlace& job, const Requirement& asked,
                          PeerId peer, const PeerView& view, std::optional<Instant> free_by)
     : asked_(asked),
       peer_(peer),
+      is_regular_(!*state.find_job(job.job)->description->preemptible),
       free_by_(free_by),
       beside_(held_from_behind(state, job, asked, peer, view)) {}
 
@@ -69,6 +135,50 @@ bool Reservation::lets_beside(JobId job, const Allocation& allocation, Instant n
 
 void Reservation::note(JobId job, const Allocation& allocation) { hold(beside_, job, allocation); }
 
+bool PassAtWork::has_assigned(JobId job) const {
+  return std::ranges::count(places_, job, &command::Place::job) > 0 ||
+         std::ranges::count(gangs_, job, &command::PlaceGang::job) > 0;
+}
+
+std::vector<PassAtWork::Opening> PassAtWork::openings_for(const JobRecord& record,
+                                                          const Requirement& asked,
+                                                          const KeptPeer& before) {
+  const JobDescription& job = *record.description;
+  const bool may_move = may_move_reservation(before, now_);
+  std::map<std::tuple<bool, bool, Duration, bool, std::int64_t, std::uint64_t, std::size_t>,
+           Opening>
+      ranked;
+  for (std::size_t number = 0; number < search_.rooms().size(); ++number) {
+    Room& room = search_.rooms()[number];
+    search_.count_check();
+    if (refuses(record, number, true)) continue;
+    const std::optional<PeerView> cleared = without_preemptible(*state_, job, room);
+    const PeerView& view = cleared ? *cleared : room.view();
+    const Fit fit = judge(asked, view, now_);
+    if (!fit.will_fit()) continue;
+    if (fit.fits() && blocks_own_service(record, room, allocation_of(asked, *fit.placement, view)))
+      continue;
+
+    const bool is_new = !before.peers.contains(room.peer());
+    // A job that was admitted because it ends first has no known end until it has started.
+    const auto free_by = !is_new && before.free_by ? before.free_by
+                         : fit.fits()              ? now_
+                                                   : fit.free_by;
+    const Duration wait = free_by ? std::max(*free_by, now_) - now_
+                                  : guess_wait(*state_, job, room.peer(), view, fit, now_);
+    // A guess competes with time limits only if jobs have come and gone there during the wait.
+    const bool is_doubtful = !free_by && wait >= now_ - before.waits_since;
+    const std::uint64_t free_memory =
+        view.host.memory_bytes - std::min(view.host.memory_bytes, view.memory_held_bytes);
+    ranked[{is_new && !may_move, is_doubtful, wait, is_new, -room.free_cpus(), ~free_memory,
+            number}] = {number, free_by};
+  }
+  std::vector<Opening> openings;
+  openings.reserve(ranked.size());
+  for (const auto& [rank, opening] : ranked) openings.push_back(opening);
+  return openings;
+}
+
 std::optional<KeptPeer> PassAtWork::reserve(const QueuePlace& place,
                                             const std::optional<KeptPeer>& before) {
   const JobRecord& record = *state_->find_job(place.job);
@@ -76,35 +186,16 @@ std::optional<KeptPeer> PassAtWork::reserve(const QueuePlace& place,
   if (!reservations_.empty()) return std::nullopt;
   Wish& wish = wish_of(record);
   if (wish.never_alone) return std::nullopt;
-  constexpr Instant latest{std::numeric_limits<std::int64_t>::max()};
-  // Where it could start and when, the soonest first: as time limits say, else where most is free.
-  std::map<std::tuple<bool, Instant, std::int64_t, std::uint64_t, std::size_t>,
-           std::optional<Instant>>
-      starts;
-  for (std::size_t number = 0; number < search_.rooms().size(); ++number) {
-    Room& room = search_.rooms()[number];
-    const Fit fit = search_.judge_in(wish.asked, room);
-    if (refuses(record, number, true)) continue;
-    if (!fit.will_fit() && !(is_gang(job) && fit.fits())) continue;
-    const PeerView& view = room.view();
-    if (fit.fits() &&
-        blocks_own_service(record, room, allocation_of(wish.asked, *fit.placement, view)))
-      continue;
-    const std::uint64_t memory_taken =
-        std::numeric_limits<std::uint64_t>::max() -
-        (view.host.memory_bytes - std::min(view.host.memory_bytes, view.memory_held_bytes));
-    const bool again = before && before->job == place && before->peers.contains(room.peer());
-    // What was let in because it ends before that hides it.
-    const auto free_by = again && before->free_by ? before->free_by
-                         : fit.fits()             ? now_
-                                                  : fit.free_by;
-    starts[{!again, free_by.value_or(latest), -room.free_cpus(), memory_taken, number}] = free_by;
-  }
-  KeptPeer kept{place, {}, Instant{}};
+
+  KeptPeer kept = before && before->job == place ? *before : KeptPeer{place, {}, {}};
+  if (kept.peers.empty() || has_assigned(record.id)) kept.start_waiting(now_);
+  const std::vector<Opening> openings = openings_for(record, wish.asked, kept);
+  kept.examined_at = now_;
+  kept.free_by = Instant{};
   std::vector<PeerId> candidates;
-  for (const auto& [order, free_by] : starts) {
-    Room& room = search_.rooms()[std::get<4>(order)];
-    // Services, and programs outside gpl, may never release what they use.
+  for (const auto& [number, free_by] : openings) {
+    Room& room = search_.rooms()[number];
+    // Services, sessions and programs outside gpl may never release what they use.
     search_.count_check();
     if (!judge(wish.asked, with_services_only(*state_, room), now_).fits()) continue;
     candidates.push_back(room.peer());
@@ -112,7 +203,11 @@ std::optional<KeptPeer> PassAtWork::reserve(const QueuePlace& place,
     if (candidates.size() < least_peers(job.shape)) continue;
     const std::vector<PeerId> group = pick_connected(*state_, candidates, least_peers(job.shape));
     if (group.size() < least_peers(job.shape)) continue;
-    kept.peers = {group.begin(), group.end()};
+    if (std::set<PeerId> peers(group.begin(), group.end()); peers != kept.peers) {
+      has_moved_reservation_ = !kept.peers.empty();
+      kept.peers = std::move(peers);
+      kept.chosen_at = now_;
+    }
     for (Room& each : search_.rooms())
       if (kept.peers.contains(each.peer()))
         reservations_.emplace_back(*state_, place, wish.asked, each.peer(), each.view(),

@@ -17,6 +17,8 @@ class Reservation {
 
   PeerId peer() const { return peer_; }
   const Requirement& asked() const { return asked_; }
+  /// Whether the holder can preempt this job, which may therefore use all that is reserved.
+  bool can_preempt(const JobDescription& job) const { return *job.preemptible && is_regular_; }
   bool lets_end_before(const std::optional<Duration>& time_limit, Instant now) const;
   /// Calls `judge` once.
   bool lets_beside(JobId job, const Allocation& allocation, Instant now);
@@ -26,6 +28,7 @@ class Reservation {
  private:
   Requirement asked_;
   PeerId peer_;
+  bool is_regular_;
   std::optional<Instant> free_by_;
   PeerView beside_;  ///< with nothing held but by jobs behind
 };

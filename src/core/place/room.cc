@@ -6,6 +6,7 @@
 #include "core/state/state_change.h"
 #include "gpl/core/environment_builds.h"
 #include "gpl/core/service.h"
+#include "gpl/core/session_edits.h"
 #include "gpl/core/text.h"
 #include "gpl/core/upgrade.h"
 
@@ -49,14 +50,19 @@ bool is_held(const PeerView& view, const Accelerator& device) {
   });
 }
 
+bool is_unlimited_session(const JobRecord& job) {
+  const JobDescription& session = *job.description;
+  return is_dev_session(session.spec) && !session.spec.time_limit && !*session.preemptible;
+}
+
 PeerView with_services_only(const ClusterState& state, Room& room, bool keeps_waiting_jobs) {
   PeerView view = emptied(room.view());
-  if (state.services().empty() && !keeps_waiting_jobs) return view;
   for (const AttemptId id : state.placed_on(room.peer())) {
     const PlacedTasks& placed = *state.find_placed(id);
     const JobRecord* job = state.find_job(placed.job);
-    if ((is_active_service(job) || (keeps_waiting_jobs && (is_actor(job->description->spec) ||
-                                                           state.waits_for_gpu_job(placed.job)))) &&
+    if ((is_active_service(job) || is_unlimited_session(*job) ||
+         (keeps_waiting_jobs &&
+          (is_actor(job->description->spec) || state.waits_for_gpu_job(placed.job)))) &&
         !is_leaving(placed))
       hold(view, placed.job, placed.allocation);
   }

@@ -157,7 +157,8 @@ Scheduler::Pass Scheduler::pass(const ClusterState& state, Instant now, std::siz
   PassAtWork work(state, now, checks, away, fair_.earmarks);
   impossible_.update(state, away);
   const bool is_shared = state.queues().size() > 1 || !state.preemptible_assignments().empty();
-  if (is_shared ? fair_.cursors.empty() : !next_) begin_round(state);
+  const bool starts_round = is_shared ? fair_.cursors.empty() : !next_;
+  if (starts_round) begin_round(state);
   Pass pass;
   pass.replacements = plan_replacements(state, now, work);
   if (is_shared) {
@@ -168,6 +169,10 @@ Scheduler::Pass Scheduler::pass(const ClusterState& state, Instant now, std::siz
     pass.complete = go_on(state, work);
     if (kept_) claim_reservation(state, kept_->job, now, fair_);
   }
+  for (std::optional<KeptPeer>* kept : {&kept_, &before_})
+    if (*kept && work.has_assigned((*kept)->job.job)) (*kept)->start_waiting(now);
+  // Another round offers the released peers to the jobs that this one has passed.
+  if (!starts_round && work.has_moved_reservation()) digest_ = ~state.digest();
   if (pass.complete) place_nested_calls(state, now, work);
   pass.places = work.take_places();
   if (pass.complete) pass.ahead = plan_ahead(state, now, work.search(), pass.places);

@@ -283,7 +283,7 @@ bool PassAtWork::blocks_own_service(const JobRecord& job, Room& room,
 bool PassAtWork::lets(Wish& wish, std::size_t room, const JobRecord& job) {
   if (blocks_own_service(job, search_.rooms()[room], *wish.seen[room].allocation)) return false;
   Reservation* reservation = reservation_of(search_.rooms()[room].peer());
-  if (reservation == nullptr) return true;
+  if (reservation == nullptr || reservation->can_preempt(*job.description)) return true;
   if (reservation->lets_end_before(job.description->spec.time_limit, now_)) return true;
   Wish::Seen& seen = wish.seen[room];
   if (seen.not_beside) return false;
@@ -304,8 +304,11 @@ bool PassAtWork::admits(const JobRecord& job, std::size_t number, const Allocati
 PeerId PassAtWork::take(JobId job, std::size_t number, const Allocation& allocation) {
   Room& room = search_.rooms()[number];
   room.take(job, allocation);
-  ledger_.add(*state_->find_job(job), allocation);
-  if (Reservation* reservation = reservation_of(room.peer())) reservation->note(job, allocation);
+  const JobRecord& record = *state_->find_job(job);
+  ledger_.add(record, allocation);
+  if (Reservation* reservation = reservation_of(room.peer());
+      reservation != nullptr && !reservation->can_preempt(*record.description))
+    reservation->note(job, allocation);
   return room.peer();
 }
 

@@ -63,9 +63,11 @@ class PassAtWork {
   bool admits(const JobRecord& job, std::size_t room, const Allocation& allocation);
   std::size_t max_checks() const { return most_checks_; }
   const QuotaLedger& ledger() const { return ledger_; }
-  /// Keeps a peer for the job, if it could run on one: the one that was kept for it `before`, if it
-  /// could there. Nothing when it could not, or one is kept already. Requires one that is stuck.
+  /// Reserves the peers on which a stuck job can start soonest, unless it must keep those from
+  /// `before`. Returns nothing if no peer will do, or if another job has the reservation.
   std::optional<KeptPeer> reserve(const QueuePlace& job, const std::optional<KeptPeer>& before);
+  bool has_moved_reservation() const { return has_moved_reservation_; }
+  bool has_assigned(JobId job) const;
   /// Whether too few peers could run the job even when idle. Requires one that is stuck.
   bool is_impossible(const QueuePlace& job);
   /// Another job is looked at whatever was until now.
@@ -108,6 +110,15 @@ class PassAtWork {
     TaskRange take_batch();
   };
 
+  /// A room that a waiting job could reserve.
+  struct Opening {
+    std::size_t room = 0;
+    std::optional<Instant> free_by;
+  };
+
+  /// The best comes first.
+  std::vector<Opening> openings_for(const JobRecord& record, const Requirement& asked,
+                                    const KeptPeer& before);
   Remaining remaining_of(const JobRecord& job);
   Look place_from(const JobRecord& job, Remaining& remaining, bool counts_checks);
   Wish& wish_of(const JobRecord& job, std::vector<AvoidedPlace> places);
@@ -128,6 +139,7 @@ class PassAtWork {
   std::map<JobId, Remaining> remaining_;  ///< of the jobs that `place_next` has served
   /// For one job: the first in order is not starved, and no two wait for each other.
   std::vector<Reservation> reservations_;
+  bool has_moved_reservation_ = false;
   std::vector<command::PlaceGang> gangs_;
   std::vector<command::Place> places_;
   std::optional<Instant> again_at_;
