@@ -29,6 +29,10 @@ shows temperature and power. A shared card has a row for each job, with its rese
 or its MIG slice. *unreserved, but busy* is a card at 10% or more that no job holds. The
 table of peers shows reservations, not measurements.
 
+A card that a local run or another cluster on the machine has held for 2 seconds shows that
+holder, such as "job 38 of ana in another cluster". Jobs are scheduled around it. Both need
+feature level 5.
+
 *busy* is a card of which programs outside gpl hold more than half the memory. *faulty*,
 *unavailable* and *drained* cards take no new jobs; see *gpl-status*(1). The reasons for the
 first two are printed below the table.

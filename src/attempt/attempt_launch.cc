@@ -274,6 +274,7 @@ std::string obstacle_of(const DeviceClaim& claim, const AttemptSite& site, Accel
   // What processes outside gpl used when it was last looked.
   device.memory_used_bytes.reset();
   device.outside_bytes->reset();
+  device.foreign_holds->clear();  // `holds` has the current ones
   device.when_busy = BusyGpus::automatic;
   // Whoever has it has it, also while it cannot be given to a job, or is known by its number alone.
   device.usable = true;
@@ -309,6 +310,10 @@ DeviceHold hold_of(const AttemptOrder& order, const AttemptSite& site) {
   return hold;
 }
 
+std::string_view keeper_directory_of(const AttemptSite& site) {
+  return site.is_keeper ? std::string_view(site.options.state_folder) : std::string_view();
+}
+
 /// Completes the sentence "waiting for ...".
 std::string reservation_failure(const Error& error) {
   return "a GPU reservation (" + error.message + ")";
@@ -325,7 +330,8 @@ DeviceTry choose_devices(AttemptOrder& order, const AttemptSite& site, const Dev
   const Fit fit = judge(asked, here, *here.reported_at);
   if (!fit.fits()) return in_the_way(fit.reasons.front().text);
   Result<std::vector<posix::Fd>> locks =
-      ledger.take(*fit.placement, here.accelerators, hold_of(order, site), here.holds);
+      ledger.take(*fit.placement, here.accelerators, hold_of(order, site), here.holds,
+                  keeper_directory_of(site));
   if (!locks.ok()) return in_the_way(reservation_failure(locks.error()));
   Allocation allocation = allocation_of(asked, *fit.placement, here);
   if (*asked.locked) allocation.environment = order.allocation.environment;
@@ -344,7 +350,7 @@ DeviceTry take_allocated(const AttemptOrder& order, const AttemptSite& site,
     if (!holder.empty()) return in_the_way(device->id + ", which is in use by " + holder);
     Result<std::vector<posix::Fd>> locks =
         ledger.take({{claim.device}, claim.shared_memory_bytes, std::nullopt}, {*device},
-                    hold_of(order, site), holds);
+                    hold_of(order, site), holds, keeper_directory_of(site));
     if (!locks.ok()) return in_the_way(reservation_failure(locks.error()));
     for (posix::Fd& lock : locks.value()) tried.locks.push_back(std::move(lock));
   }

@@ -129,7 +129,27 @@ uid_t owner_of(int file) {
   return ::fstat(file, &status) == 0 ? status.st_uid : ::geteuid();
 }
 
-std::string encode_hold(const DeviceHold& hold) {
+/// Identifies who has taken a hold, in a size that fits the file.
+std::string_view hold_origin(std::string_view keeper) {
+  if (keeper.empty()) return "local";
+  return keeper.substr(keeper.size() - std::min(keeper.size(), max_hold_bytes / 4));
+}
+
+/// Adds the origin to the holder's name. Returns false if the hold may be one of `keeper`, as is
+/// any of this user from before 0.4.0.
+bool name_foreign_hold(const std::string& bytes, uid_t user, std::string_view keeper,
+                       DeviceHold& hold) {
+  const Result<posix::Record> record = posix::Record::decode(bytes);
+  const std::string_view origin = record.ok() ? record.value().get("origin") : std::string_view();
+  if (user == ::geteuid() && (origin.empty() || origin == hold_origin(keeper))) return false;
+  if (origin == hold_origin({}))
+    hold.holder.insert(0, "local ");
+  else
+    hold.holder += " of " + probe::user_name(user) + " in another cluster";
+  return true;
+}
+
+std::string encode_hold(const DeviceHold& hold, std::string_view keeper) {
   posix::Record record;
   record.add("holder", hold.holder);
   record.add("slice", hold.slice);
@@ -138,11 +158,12 @@ std::string encode_hold(const DeviceHold& hold) {
   if (hold.shared_memory_bytes) {
     record.add("shared_memory_bytes", static_cast<std::int64_t>(*hold.shared_memory_bytes));
   }
+  record.add("origin", std::string(hold_origin(keeper)));
   return record.encode();
 }
 
 // Locked before it gets its name: a file that can be seen unlocked is taken for a leftover.
-Result<posix::Fd> write_hold(int folder, const DeviceHold& hold) {
+Result<posix::Fd> write_hold(int folder, const DeviceHold& hold, std::string_view keeper) {
   static int made = 0;
   // Not a name that an earlier process of this number can have left.
   const std::int64_t since_ms = hold.since ? hold.since->since_epoch_ms : 0;
@@ -159,7 +180,7 @@ Result<posix::Fd> write_hold(int folder, const DeviceHold& hold) {
       (::fchmod(file.get(), 01644) != 0 && ::fchmod(file.get(), 0644) != 0)) {
     return posix::io_error("cannot lock a device lock file");
   }
-  if (Status written = posix::write_all(file.get(), encode_hold(hold)); !written.ok()) {
+  if (Status written = posix::write_all(file.get(), encode_hold(hold, keeper)); !written.ok()) {
     ::unlinkat(folder, hidden.c_str(), 0);
     return Error{written.error().code, "device lock file: " + written.error().message};
   }
@@ -222,7 +243,8 @@ Result<posix::Fd> DeviceLedger::begin_placing() const {
   return posix::io_error("cannot acquire the device assignment lock");
 }
 
-std::vector<DeviceHold> DeviceLedger::holds(const std::vector<Accelerator>& devices) const {
+std::vector<DeviceHold> DeviceLedger::holds(const std::vector<Accelerator>& devices,
+                                            std::string_view except_keeper) const {
   std::vector<posix::Fd> users;
   for (const LockFolder& in : lock_folders_)
     for (const std::string& name : names_with(in.folder.get(), ledger_prefix))
@@ -233,8 +255,13 @@ std::vector<DeviceHold> DeviceLedger::holds(const std::vector<Accelerator>& devi
       const posix::Fd folder(::openat(user.get(), folder_name(device).c_str(), ledger_flags));
       if (!folder.valid()) continue;  // has never held it
       for (const std::string& name : names_with(folder.get(), "")) {
-        if (const posix::Fd file = open_hold(folder.get(), name); file.valid())
-          held.push_back(decode_hold(read_hold_file(file.get()), device));
+        const posix::Fd file = open_hold(folder.get(), name);
+        if (!file.valid()) continue;
+        const std::string bytes = read_hold_file(file.get());
+        DeviceHold hold = decode_hold(bytes, device);
+        if (except_keeper.empty() ||
+            name_foreign_hold(bytes, owner_of(file.get()), except_keeper, hold))
+          held.push_back(std::move(hold));
       }
     }
   }
@@ -244,7 +271,8 @@ std::vector<DeviceHold> DeviceLedger::holds(const std::vector<Accelerator>& devi
 Result<std::vector<posix::Fd>> DeviceLedger::take(const Placement& placement,
                                                   const std::vector<Accelerator>& devices,
                                                   const DeviceHold& who,
-                                                  const std::vector<DeviceHold>& known) const {
+                                                  const std::vector<DeviceHold>& known,
+                                                  std::string_view keeper) const {
   const Result<posix::Fd> own = own_folder();
   if (!own.ok()) return own.error();
   std::vector<posix::Fd> locks;
@@ -259,11 +287,11 @@ Result<std::vector<posix::Fd>> DeviceLedger::take(const Placement& placement,
     DeviceHold hold = who;
     hold.slice = choice.slice;
     hold.shared_memory_bytes = placement.shared_memory_bytes;
-    Result<posix::Fd> lock = write_hold(folder.value().get(), hold);
+    Result<posix::Fd> lock = write_hold(folder.value().get(), hold, keeper);
     if (!lock.ok()) return std::move(lock).error();
     locks.push_back(std::move(lock).value());
     taken.push_back(*device);
-    expected.push_back(decode_hold(encode_hold(hold), *device));
+    expected.push_back(decode_hold(encode_hold(hold, keeper), *device));
   }
   // No lock keeps other users from placing at the same time, since each could hold that for ever.
   // Of two that take at once both see the other here, or the later one does.
@@ -282,7 +310,7 @@ Result<posix::Fd> DeviceLedger::lend(const std::string& host) const {
   if (!folder.ok()) return folder.error();
   for (const std::string& name : names_with(folder.value().get(), ""))
     open_hold(folder.value().get(), name);
-  return write_hold(folder.value().get(), {});
+  return write_hold(folder.value().get(), {}, {});
 }
 
 /// Always as long, so that one write covers the last.

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -32,17 +33,20 @@ class DeviceLedger {
   /// While this descriptor is open, systemd-tmpfiles skips this user's holds. Invalid on failure.
   posix::Fd protect_holds() const;
 
-  /// What is held of `devices`, by whomever.
-  std::vector<DeviceHold> holds(const std::vector<Accelerator>& devices) const;
+  /// What is held of `devices`, by whomever. With `except_keeper`, the real path of a state
+  /// directory, that keeper's holds are left out, and each holder's name includes its origin.
+  std::vector<DeviceHold> holds(const std::vector<Accelerator>& devices,
+                                std::string_view except_keeper = {}) const;
 
   /// Takes what `placement` says: one locked descriptor a device, to be given to the guard. Call
   /// between begin_placing and its end. `who` fills the hold's words: holder, since, ends_by.
   /// `known`: the holds by which the placement was made. Code::busy, and nothing is taken, when
   /// another user has taken something of these devices since: look again.
+  /// `keeper`: the real path of the caller's state directory, or "" in a local run.
   Result<std::vector<posix::Fd>> take(const Placement& placement,
                                       const std::vector<Accelerator>& devices,
-                                      const DeviceHold& who,
-                                      const std::vector<DeviceHold>& known) const;
+                                      const DeviceHold& who, const std::vector<DeviceHold>& known,
+                                      std::string_view keeper = {}) const;
 
   // Processors and memory are held by workers, each in one file for all of its jobs.
   /// Says that a worker lends the machine of this name, for as long as the file is open.

@@ -10,6 +10,7 @@
 #include "gpl/core/feature_level.h"
 #include "gpl/core/members.h"
 #include "gpl/core/result.h"
+#include "gpl/core/time.h"
 
 namespace gpl {
 
@@ -56,6 +57,18 @@ enum class BusyGpus : std::uint8_t {
   use = 2,
 };
 
+/// Something of a peer that a job has: a whole accelerator, a slice, a part of its memory.
+struct DeviceHold {
+  AcceleratorKind kind = AcceleratorKind::cuda;
+  int index = 0;
+  std::string slice;                                 ///< a partition's uuid; "": the card
+  std::optional<std::uint64_t> shared_memory_bytes;  ///< nothing: all of it
+  std::string holder;                                ///< "job 12", "job 3 of ana"
+  std::optional<Instant> since;
+  std::optional<Instant> ends_by;  ///< its time limit, if it has one
+  friend bool operator==(const DeviceHold&, const DeviceHold&) = default;
+};
+
 /// One accelerator as its driver reports it. Unknown is nothing, never 0.
 struct Accelerator {  // NOLINT(clang-analyzer-optin.performance.Padding): the order is stored
   std::string id;     ///< "cuda:0": kind and index
@@ -90,6 +103,8 @@ struct Accelerator {  // NOLINT(clang-analyzer-optin.performance.Padding): the o
   Hint<4, std::vector<std::uint32_t>> links = {};
   /// Some cards before it are not offered, but all of them work, so `index` still selects it.
   Hint<4, bool> has_certain_index = {};
+  /// The locks of local runs and of other clusters' jobs, at most one for the card and each slice.
+  Hint<5, std::vector<DeviceHold>> foreign_holds = {};
   friend bool operator==(const Accelerator&, const Accelerator&) = default;
 };
 

@@ -29,18 +29,6 @@ struct QueuePlace {
   friend bool operator==(const QueuePlace&, const QueuePlace&) = default;
 };
 
-/// Something of a peer that a job has: a whole accelerator, a slice, a part of its memory.
-struct DeviceHold {
-  AcceleratorKind kind = AcceleratorKind::cuda;
-  int index = 0;
-  std::string slice;                                 ///< a partition's uuid; "": the card
-  std::optional<std::uint64_t> shared_memory_bytes;  ///< nothing: all of it
-  std::string holder;                                ///< "job 12", "job 3 of ana"
-  std::optional<Instant> since;
-  std::optional<Instant> ends_by;  ///< its time limit, if it has one
-  friend bool operator==(const DeviceHold&, const DeviceHold&) = default;
-};
-
 /// Processors and memory of a peer that a job has, for one task or several that run one after the
 /// other.
 struct LoadHold {
@@ -76,6 +64,15 @@ struct PeerView {
 /// Whether `--on` with this word means the peer: by its name, which several may have, or its id.
 inline bool is_meant(const std::string& on, const PeerView& peer) {
   return on == peer.name || (!peer.id.empty() && on == peer.id);
+}
+
+/// Moves the cards' `foreign_holds` into `holds`, where clients of every release show them.
+inline PeerView with_all_holds(PeerView view) {
+  for (Accelerator& card : view.accelerators) {
+    view.holds.insert(view.holds.end(), card.foreign_holds->begin(), card.foreign_holds->end());
+    card.foreign_holds->clear();
+  }
+  return view;
 }
 
 /// A keeper of another release than its peer. It is replaced once its running jobs have ended.

@@ -7,7 +7,11 @@ namespace gpl {
 bool lacks_a_card(const PeerOffer& offer, const Allocation& allocation) {
   return std::ranges::any_of(allocation.devices, [&](const DeviceClaim& claim) {
     const Accelerator* card = find_device(offer.accelerators, claim.device);
-    return card == nullptr || !card->usable || is_withdrawn(*card);
+    if (card == nullptr || !card->usable || is_withdrawn(*card)) return true;
+    return std::ranges::any_of(*card->foreign_holds, [&](const DeviceHold& hold) {
+      return (hold.slice.empty() || hold.slice == claim.device.slice) &&
+             !(hold.shared_memory_bytes && claim.shared_memory_bytes);
+    });
   });
 }
 

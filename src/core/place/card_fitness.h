@@ -8,6 +8,7 @@
 namespace gpl {
 
 /// Whether one of them is missing from the offer, or takes no new jobs.
+/// A card that another cluster or a local run has locked counts too.
 bool lacks_a_card(const PeerOffer& offer, const Allocation& allocation);
 
 /// Whether programs outside gpl leave too little of one of them: less than the job's --gpu-memory,

@@ -59,15 +59,18 @@ bool is_of(const DeviceHold& hold, const DeviceCandidate& candidate) {
 
 void check_holds(const Requirement& requirement, const PeerView& peer, DeviceCandidate& candidate) {
   std::uint64_t shared_bytes = 0;
-  for (const DeviceHold& hold : peer.holds) {
-    if (!is_of(hold, candidate)) continue;
+  const auto add = [&](const DeviceHold& hold) {
     if (requirement.gpu_share && hold.shared_memory_bytes && !*candidate.device->exclusive) {
       shared_bytes = saturating_add(shared_bytes, *hold.shared_memory_bytes);
       candidate.sharers.push_back(&hold);
     } else {
       candidate.holds.push_back(&hold);
     }
-  }
+  };
+  for (const DeviceHold& hold : peer.holds)
+    if (is_of(hold, candidate)) add(hold);
+  for (const DeviceHold& hold : *candidate.device->foreign_holds)
+    if (is_of(hold, candidate)) add(hold);
   if (!requirement.gpu_memory_bytes || !candidate.memory_bytes || !candidate.holds.empty()) return;
   // A worker of an earlier release reports only the total use. The driver counts none for a slice.
   const std::uint64_t used = candidate.device->memory_used_bytes.value_or(0);

@@ -32,6 +32,7 @@ FutureWorker::FutureWorker(const PoolRecord& pool) : pool_(&pool) {
       device.memory_used_bytes.reset();
       device.outside_bytes->reset();
       device.drained = false;
+      device.foreign_holds->clear();
     }
   } else {
     view_.host.cpus = static_cast<int>(std::min(pool.expected.cpus.value_or(any_cpus), any_cpus));

@@ -202,6 +202,11 @@ PeerOffer Lender::offer_now() const {
   PeerOffer offer =
       apply_limits(*probed_, lending_, local_minute_of_day(posix::wall_clock()), is_draining());
   deps_.cards.keep_offered(offer.accelerators);
+  // A task on a locked card is paused until the cluster has recorded the lock, so it must be able
+  // to.
+  if (const ClusterState* state = deps_.replicated.known_state();
+      state == nullptr || state->feature_level() < decltype(Accelerator::foreign_holds)::added_in)
+    for (Accelerator& card : offer.accelerators) card.foreign_holds->clear();
   if (deps_.cards.trusts_preceding_cards())
     mark_certain_indexes(offer.accelerators, probed_->accelerators);
   offer.feature_level = std::min(offer.feature_level, configuration_.max_feature_level);

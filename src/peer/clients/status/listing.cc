@@ -298,7 +298,7 @@ wire::PeerSummary summarise_peer(const ClusterState& state, PeerId id) {
   const PeerRecord& peer = *state.find_peer(id);
   wire::PeerSummary summary;
   summary.id = id;
-  summary.view = state.view_of(id);
+  summary.view = with_all_holds(state.view_of(id));
   set_state(summary, state_of(state, peer));
   summary.up_at = peer.up_at;
   summary.is_ephemeral = peer.offer.ephemeral->has_value();

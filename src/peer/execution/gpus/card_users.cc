@@ -1,16 +1,24 @@
 #include "peer/execution/gpus/card_users.h"
 
 #include <algorithm>
+#include <array>
+#include <climits>
+#include <cstdlib>
 #include <limits>
 #include <optional>
+#include <utility>
 
 #include "gpl/attempt/device_ledger.h"
+#include "gpl/core/device_visibility.h"
+#include "gpl/posix/clock.h"
 #include "gpl/posix/process_info.h"
 
 namespace gpl::peer {
 namespace {
 
 constexpr int max_process_ancestors = 64;
+/// Each published hold costs two log entries. The keeper waits for shorter ones to end.
+constexpr Duration min_published_hold = seconds(2);
 
 const std::string& reservation_name(const Accelerator& card) {
   return card.uuid.empty() ? card.id : card.uuid;
@@ -37,6 +45,19 @@ bool is_foreign_process(std::int64_t number) {
   return false;
 }
 
+/// Merges the holds of one card or slice, which bounds the size of the offer.
+void add_foreign_hold(DeviceHold hold, std::vector<DeviceHold>& holds) {
+  constexpr std::uint64_t max_share_bytes = std::uint64_t{1} << 56U;
+  const auto same = std::ranges::find(holds, hold.slice, &DeviceHold::slice);
+  if (same == holds.end()) return holds.push_back(std::move(hold));
+  if (!same->holder.ends_with(" and others")) same->holder += " and others";
+  if (same->shared_memory_bytes && hold.shared_memory_bytes)
+    same->shared_memory_bytes =
+        std::min(*same->shared_memory_bytes + *hold.shared_memory_bytes, max_share_bytes);
+  else
+    same->shared_memory_bytes.reset();
+}
+
 }  // namespace
 
 ReservedCards::ReservedCards(const std::vector<Accelerator>& cards) {
@@ -51,6 +72,25 @@ ReservedCards::ReservedCards(const std::vector<Accelerator>& cards) {
 
 bool ReservedCards::contains(const Accelerator& card) const {
   return names_.contains(reservation_name(card));
+}
+
+ForeignHolds find_foreign_holds(const std::vector<Accelerator>& cards,
+                                const std::string& state_directory) {
+  ForeignHolds found;
+  std::array<char, PATH_MAX> keeper{};
+  const Result<attempt::DeviceLedger> ledger = attempt::DeviceLedger::open();
+  if (!ledger.ok() || ::realpath(state_directory.c_str(), keeper.data()) == nullptr) return found;
+  for (DeviceHold& hold : ledger.value().holds(cards, keeper.data())) {
+    const Instant now = posix::wall_clock();
+    if (hold.since && *hold.since <= now && now - *hold.since < min_published_hold) continue;
+    const DeviceChoice choice{hold.kind, hold.index, hold.slice};
+    const Accelerator* card = find_device(cards, choice);
+    if (card == nullptr || (!hold.slice.empty() && find_slice(*card, choice) == nullptr)) continue;
+    // The other cluster's next job may take the card, so a time limit promises nothing.
+    hold.ends_by.reset();
+    add_foreign_hold(std::move(hold), found[card->id]);
+  }
+  return found;
 }
 
 std::uint64_t foreign_gpu_bytes(const std::vector<probe::GpuProcess>& processes) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <set>
 #include <string>
 #include <vector>
@@ -23,6 +24,11 @@ class ReservedCards {
  private:
   std::set<std::string> names_;
 };
+
+/// Accelerator::foreign_holds, by Accelerator::id.
+using ForeignHolds = std::map<std::string, std::vector<DeviceHold>>;
+ForeignHolds find_foreign_holds(const std::vector<Accelerator>& cards,
+                                const std::string& state_directory);
 
 /// The memory of those processes that certainly do not belong to a gpl job.
 std::uint64_t foreign_gpu_bytes(const std::vector<probe::GpuProcess>& processes);

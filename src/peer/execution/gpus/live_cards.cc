@@ -246,20 +246,25 @@ void LiveCards::attribute(Samples samples, const probe::GpuReadings& readings) {
   if (watched_.empty() || std::exchange(is_attributing_, true)) return;
   deps_.pool.ask(
       ticket_,
-      [cards = watched_, samples = std::move(samples), processes = readings.processes]() mutable {
+      [cards = watched_, samples = std::move(samples), processes = readings.processes,
+       directory = deps_.local.state_folder]() mutable {
         for (auto& [device, sample] : samples) {
           sample.foreign_bytes = foreign_gpu_bytes(processes[device]);
           sample.lists_processes = can_attribute(processes[device]);
         }
-        return std::pair(std::move(samples), ReservedCards(cards));
+        Attributed found{std::move(samples), ReservedCards(cards)};
+        if (!found.reserved.empty()) found.foreign_holds = find_foreign_holds(cards, directory);
+        return found;
       },
-      [this](const std::pair<Samples, ReservedCards>& found) {
+      [this](const Attributed& found) {
         is_attributing_ = false;
         note_assignments();
-        note_reservations(found.second);
-        for (const auto& [device, sample] : found.first)
+        note_reservations(found.reserved);
+        for (const auto& [device, sample] : found.samples)
           if (const Accelerator* card = card_with_id(watched_, device)) observe(*card, sample);
-        if (!found.first.empty()) publish();
+        if (found.samples.empty() && found.foreign_holds == foreign_holds_) return;
+        foreign_holds_ = found.foreign_holds;
+        publish();
       });
 }
 
@@ -317,6 +322,8 @@ void LiveCards::publish(bool has_probe_news) {
     // The watch keeps the first reason, so a message that varies does not change the offer.
     if (!card.usable) card.problems.clear();
     watch_.publish(card);
+    if (const auto holds = foreign_holds_.find(card.id); holds != foreign_holds_.end())
+      *card.foreign_holds = holds->second;
     log_transition(card);
   }
   if (cards == published_ && !has_probe_news) return;

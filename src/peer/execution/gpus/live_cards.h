@@ -95,6 +95,11 @@ class LiveCards {
     ReservedCards reserved;
   };
   using Samples = std::map<std::string, CardSample>;
+  struct Attributed {
+    Samples samples;
+    ReservedCards reserved;
+    ForeignHolds foreign_holds = {};
+  };
 
   const PeerRecord* own_record() const;
   /// The cards outside an allocation belong to others, so a UUID is the safer name there.
@@ -121,6 +126,7 @@ class LiveCards {
   DeviceWatch watch_;
   std::map<std::string, Evidence> evidence_;
   std::set<std::string> assigned_;
+  ForeignHolds foreign_holds_;
   std::vector<Accelerator> published_;
   std::vector<ProbeProblem> problems_;
   std::string failure_;  ///< of NVIDIA's driver, at the last probe
