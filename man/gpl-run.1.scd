@@ -400,6 +400,8 @@ start with ../ or be absolute paths inside the project.
 	Drivers report slightly less than a card's nominal size. Without *--gpu-share*, a card may
 	therefore fall short of a whole number of GiB by 1/128, so an RTX 4090 satisfies 24Gi.
 	Waiting for such a card needs feature level 4.
+	On an NVIDIA card with an active display, such a request also ignores outside use of up to
+	an eighth of the memory, and at most 2 GiB. In a cluster, that needs feature level 5.
 
 *--gpu-share*
 	Reserve only the *--gpu-memory* amount. Other jobs with *--gpu-share* may use the rest

@@ -1,6 +1,4 @@
 """Simulated cards that look free and are not, or look used and are free."""
-import os
-
 import pytest
 from cluster import Cluster
 from conftest import eventually
@@ -8,7 +6,6 @@ from fake_gpus import FakeGpus, add_gpu_node, gpu_node
 from gates import Gate
 from members import ok
 
-MIB = 1 << 20
 PRINT_GPUS = ("--", "printenv", "GPL_GPUS")
 
 
@@ -52,3 +49,48 @@ def test_jobs_avoid_a_card_that_a_local_run_holds(cluster):
     script = 'until "$0" top | grep -q "local job"; do sleep 0.2; done; "$0" run --gpus 1 -- printenv GPL_GPUS'
     assert ok(lab1, "run", "--local", "--gpus", "1", "--", "env", "-i", *variables,
               "sh", "-c", script, lab1.place.gpl) == "cuda:1"
+
+
+def test_jobs_wait_for_the_fabric(cluster):
+    lab1 = gpu_node(cluster, 1)
+    lab1.gpus.case["known_absent"] = ["gpu_recovery_action", "c2c.mode"]
+    change(lab1, {"fabric.state": "In Progress"})
+    cluster.add(node=lab1)
+    await_card(lab1, "withdrawn", "unavailable")
+    job = lab1.submit("--gpus", "1", "--", "grep", "-q", "Completed", str(lab1.gpus.path))
+    assert b"nvidia-fabricmanager" in lab1("doctor").stdout
+    change(lab1, {"fabric.state": "Completed"})
+    ok(lab1, "wait", job)
+
+
+def test_a_driver_without_the_fabric_field_runs_jobs(run):
+    gpus = FakeGpus(run, 1)
+    gpus.case["known_absent"] = ["fabric.state", "c2c.mode"]
+    gpus.write()
+    assert run("run", "--gpus", "1", *PRINT_GPUS).stdout == b"cuda:0\n"
+
+
+@pytest.mark.parametrize("fields", [
+    {"name": "NVIDIA GH200 480GB", "memory.used": 20000},
+    {"name": "NVIDIA GB200", "c2c.mode": "Enabled", "memory.used": 20000},
+    {"name": "NVIDIA GB10", "memory.total": "[N/A]", "memory.used": "[N/A]"},
+], ids=["GH200", "GB200", "GB10"])
+def test_only_processes_fill_a_card_whose_memory_the_kernel_uses(cluster, fields):
+    lab1 = gpu_node(cluster, 1)
+    change(lab1, fields)
+    cluster.add(node=lab1)
+    await_card(lab1, "outside_bytes", 0)
+    change(lab1, {"processes": [{"pid": lab1.process.pid, "mem": 1 << 20}]})
+    await_card(lab1, "busy", True)
+
+
+def test_a_card_with_a_display_satisfies_its_nominal_size(cluster):
+    lab1 = gpu_node(cluster, 3, memory_mib=16376)
+    for card, used, display in zip(lab1.gpus.case["gpus"], [596, 4000, 596], ["Disabled", "Enabled", "Enabled"]):
+        card.update({"memory.used": used, "display_active": display})
+    lab1.gpus.write()
+    cluster.add(node=lab1)
+    assert ok(lab1, "run", "--gpu-memory", "16Gi", *PRINT_GPUS) == "cuda:2"
+    assert ok(lab1, "run", "--local", "--gpu-memory", "16Gi", *PRINT_GPUS) == "cuda:2"
+    job = lab1.submit("--gpus", "2", "--gpu-memory", "16Gi", "--", "true")
+    assert b"2 requested, 1 free" in b" ".join(lab1("explain", str(job)).stdout.split())

@@ -17,8 +17,7 @@ namespace {
 
 const std::string unified =
     "0, GPU-0, 0000000F:01:00.0, 580.95.05, [N/A], [N/A], 12.1, [N/A], P8, 31, 0, Default, None, "
-    "NVIDIA "
-    "GB10";
+    "Disabled, N/A, Enabled, NVIDIA GB10";
 
 /// A tool that answers every query with `answer`.
 std::string tool(const std::string& answer) { return "#!/bin/sh\necho '" + answer + "'\n"; }

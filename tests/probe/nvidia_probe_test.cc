@@ -24,7 +24,7 @@ ProbeAnswer exited(int status, std::string out, std::string err = "") {
 std::string row(int index, const std::string& mig = "Disabled", const std::string& name = "A30") {
   const std::string number = std::to_string(index);
   return number + ", GPU-" + number + ", 00000000:0" + number + ":00.0, 550.54, 24576, 0, 8.0, " +
-         mig + ", P0, 31, 0, Default, None, NVIDIA " + name + "\n";
+         mig + ", P0, 31, 0, Default, None, Disabled, N/A, N/A, NVIDIA " + name + "\n";
 }
 
 /// Whether the run asks for cards, and for which one alone ("" all).
@@ -79,10 +79,11 @@ TEST_CASE("a field that the tool does not know is left out, once each, without a
   const auto unknown = [](const std::string& field) {
     return exited(2, "Field \"" + field + "\" is not a valid field to query.\n\n");
   };
-  const Probed all = probed(
-      {{unknown("compute_cap")},
-       {unknown("pstate")},
-       {exited(0, "0, GPU-0, 00000000:00:00.0, 470.82, 16160, 3, [N/A], 31, 0, Default, V100\n")}});
+  const Probed all = probed({{unknown("compute_cap")},
+                             {unknown("pstate")},
+                             {exited(0,
+                                     "0, GPU-0, 00000000:00:00.0, 470.82, 16160, 3, [N/A], 31, 0, "
+                                     "Default, Disabled, V100\n")}});
   const auto asks_for = [&](std::size_t time, const std::string& field) {
     return all.asked[time][0][0].find(field) != std::string::npos;
   };
@@ -259,7 +260,7 @@ TEST_CASE("a card in MIG mode without a slice is not usable; a virtual GPU on a 
 
 TEST_CASE("a row without an index has the index of its place") {
   std::string lost = "[GPU is lost]";
-  for (int i = 0; i < 13; ++i) lost += ", [GPU is lost]";
+  for (int i = 0; i < 16; ++i) lost += ", [GPU is lost]";
   const DeviceFindings found = probed({{exited(0, row(0) + lost + "\n" + row(2))}}).found;
   CHECK(ids(found) == std::vector<std::string>{"cuda:0", "cuda:1", "cuda:2"});
   CHECK(found.accelerators[1].driver == "550.54");

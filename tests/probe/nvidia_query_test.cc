@@ -40,12 +40,13 @@ struct Row {
   std::string compute_mode = "Default";
   std::string name = "NVIDIA GeForce RTX 4080 SUPER";
   std::string recovery_action = "None";
+  std::string newer_cells = "[N/A], [N/A], [N/A]";
 
   std::string line() const {
     std::string text;
     for (const std::string* cell :
          {&index, &uuid, &pci, &driver, &total, &used, &capability, &mig, &pstate, &temperature,
-          &utilization, &compute_mode, &recovery_action, &name}) {
+          &utilization, &compute_mode, &recovery_action, &newer_cells, &name}) {
       text += (text.empty() ? "" : ", ") + *cell;
     }
     return text + "\n";
@@ -208,7 +209,7 @@ TEST_CASE("a header is passed over") {
   const NvidiaCards answer = query(
       "index, uuid, pci.bus_id, driver_version, memory.total [MiB], memory.used [MiB], "
       "compute_cap, mig.mode.current, pstate, temperature.gpu, utilization.gpu [%], compute_mode, "
-      "gpu_recovery_action, name\n" +
+      "gpu_recovery_action, display_active, fabric.state, c2c.mode, name\n" +
       Row{}.line());
   CHECK(answer.cards.size() == 1);
   CHECK(answer.notes.empty());

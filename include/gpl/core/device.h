@@ -47,7 +47,7 @@ struct Partition {
 enum class DeviceOutage : std::uint8_t {
   none = 0,
   faulty = 1,   ///< the driver reports a fault, or no longer lists the card
-  unknown = 2,  ///< the driver fails or does not respond
+  unknown = 2,  ///< the driver fails, does not respond or is not ready
 };
 
 /// The worker setting `busy_gpus`: whether a job that needs whole cards takes a busy one.
@@ -105,6 +105,10 @@ struct Accelerator {  // NOLINT(clang-analyzer-optin.performance.Padding): the o
   Hint<4, bool> has_certain_index = {};
   /// The locks of local runs and of other clusters' jobs, at most one for the card and each slice.
   Hint<5, std::vector<DeviceHold>> foreign_holds = {};
+  /// The driver's total is missing (GB10) or includes the kernel's file cache (GH200), so only the
+  /// memory of listed processes counts as used.
+  Hint<5, bool> counts_processes = {};
+  Hint<5, bool> has_display = {};
   friend bool operator==(const Accelerator&, const Accelerator&) = default;
 };
 
@@ -116,9 +120,13 @@ inline bool is_serviceable(const Accelerator& device) {
 inline bool is_withdrawn(const Accelerator& device) {
   return *device.outage != DeviceOutage::none || *device.drained;
 }
+/// Whether the card's used memory excludes that of CPU jobs.
+inline bool has_own_usage(const Accelerator& device) {
+  return !device.unified_memory || *device.counts_processes;
+}
 /// Whether the driver reports more than half of the card's own memory as used, by anyone.
 inline bool is_half_full(const Accelerator& device) {
-  return device.memory_bytes && device.partitions.empty() && !device.unified_memory &&
+  return device.memory_bytes && device.partitions.empty() && has_own_usage(device) &&
          device.memory_used_bytes.value_or(0) > *device.memory_bytes / 2;
 }
 /// Whether programs outside gpl hold more than half of the card's memory.

@@ -102,7 +102,7 @@ void LocalCards::complete(std::vector<Accelerator>& cards) {
   config::keep_visible_cards(visible_, cards);
   const std::vector<DeviceHold> holds = note_holds(cards);
   for (Accelerator& card : cards) {
-    if (card.unified_memory || !card.memory_used_bytes) continue;
+    if (!has_own_usage(card) || !card.memory_used_bytes) continue;
     const bool is_shared = std::ranges::any_of(holds, [&](const DeviceHold& hold) {
       return hold.kind == card.kind && hold.index == card.index && hold.shared_memory_bytes;
     });

@@ -11,6 +11,11 @@ namespace gpl {
 /// A card that another cluster or a local run has locked counts too.
 bool lacks_a_card(const PeerOffer& offer, const Allocation& allocation);
 
+/// The part of a card's outside use that counts against the job. A request for a nominal size
+/// tolerates a desktop's share of a card with a display, which would never be freed.
+std::uint64_t counted_outside_bytes(const Accelerator& card, std::uint64_t outside_bytes,
+                                    const Requirement& asked);
+
 /// Whether programs outside gpl leave too little of one of them: less than the job's --gpu-memory,
 /// or less than half where the job must wait for that. With `avoids_busy`, it must also wait for
 /// cards whose worker leaves the choice to gpl.

@@ -7,6 +7,7 @@
 
 #include "core/place/build_fit.h"
 #include "core/place/card_choice.h"
+#include "core/place/card_fitness.h"
 #include "core/place/peer_load.h"
 #include "gpl/core/explain.h"
 #include "gpl/core/text.h"
@@ -75,8 +76,10 @@ void check_holds(const Requirement& requirement, const PeerView& peer, DeviceCan
   // A worker of an earlier release reports only the total use. The driver counts none for a slice.
   const std::uint64_t used = candidate.device->memory_used_bytes.value_or(0);
   if (candidate.slice == nullptr)
-    candidate.outside_bytes =
-        candidate.device->outside_bytes->value_or(used - std::min(used, shared_bytes));
+    candidate.outside_bytes = counted_outside_bytes(
+        *candidate.device,
+        candidate.device->outside_bytes->value_or(used - std::min(used, shared_bytes)),
+        requirement);
   candidate.memory_is_used = min_gpu_memory(requirement) > candidate.left_bytes();
 }
 

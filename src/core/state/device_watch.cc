@@ -39,9 +39,8 @@ bool DeviceWatch::observe(const Accelerator& card, const CardSample& sample) {
   Card& state = cards_[card.id];
   bool has_changed = !std::exchange(state.is_sampled, true);
   has_changed = observe_health(state, sample) || has_changed;
-  // On a card with unified memory, the driver's figure includes the memory of CPU jobs.
   if (sample.outage == DeviceOutage::none && sample.used_bytes && card.memory_bytes &&
-      !card.unified_memory)
+      has_own_usage(card))
     has_changed = observe_memory(state, *card.memory_bytes, sample) || has_changed;
   return has_changed;
 }

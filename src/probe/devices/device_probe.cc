@@ -67,10 +67,8 @@ std::string cannot_run(const std::string& what, int errno_value) {
 /// A run of nvidia-smi can take many seconds, so the kernel's files are used to save runs.
 NvidiaPlan plan_nvidia_probe(const DeviceProbeOptions& options, const SystemRoot& root,
                              std::string_view driver) {
-  constexpr int first_with_recovery_action = 565;
   NvidiaPlan plan;
-  const std::optional<int> branch = number_in<int>(driver.substr(0, driver.find('.')));
-  plan.queries_recovery_action = !branch || *branch >= first_with_recovery_action;
+  plan.driver_branch = number_in<int>(driver.substr(0, driver.find('.')));
   if (!options.reads_topology) return plan;
   const std::optional<posix::KernelFiles> kernel = posix::kernel_files();
   plan.topology = kernel && root.names(kernel->nvidia_gpus).size() > 1

@@ -5,6 +5,7 @@
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "probe/devices/nvidia_query.h"
+#include "probe/devices/nvidia_sample.h"
 #include "probe/devices/nvidia_topology.h"
 #include "probe/devices/system_root.h"
 
@@ -72,7 +73,12 @@ bool is_virtual(const Accelerator& card) {
 class NvidiaQuestions {
  public:
   NvidiaQuestions(const NvidiaRuns& run, const NvidiaPlan& plan) : run_(run), plan_(plan) {
-    if (!plan.queries_recovery_action) std::erase(fields_, recovery_action_field);
+    constexpr int first_with_fabric = 525;
+    constexpr int first_with_recovery_action = 565;
+    if (!plan.driver_branch || *plan.driver_branch >= first_with_recovery_action) return;
+    std::erase(fields_, recovery_action_field);
+    std::erase(fields_, c2c_field);
+    if (*plan.driver_branch < first_with_fabric) std::erase(fields_, fabric_field);
   }
 
   DeviceFindings ask() {
@@ -80,6 +86,7 @@ class NvidiaQuestions {
     if (cards_.empty() && may_help_to_ask_alone_) ask_for_each();
     if (std::any_of(cards_.begin(), cards_.end(), is_cut)) ask_for_slices();
     if (plan_.topology != NvidiaPlan::Topology::never && cards_.size() > 1) add_links();
+    count_processes();
     return findings();
   }
 
@@ -87,6 +94,20 @@ class NvidiaQuestions {
   static bool is_cut(const Accelerator& card) { return card.mig_mode == true && card.usable; }
 
   static Words topology_words() { return {"topo", "-m"}; }
+
+  void count_processes() {
+    const auto counts = [](const Accelerator& card) { return *card.counts_processes; };
+    if (gave_up_ || std::none_of(cards_.begin(), cards_.end(), counts)) return;
+    const ProbeAnswer answer = run_({nvidia_process_query()}).front();
+    if (!exited(answer) || answer.number != 0) return;
+    NvidiaProcesses processes = parse_nvidia_processes(answer.out);
+    for (Accelerator& card : cards_) {
+      if (!counts(card)) continue;
+      std::uint64_t bytes = 0;
+      for (const GpuProcess& process : processes[card.uuid]) bytes += process.memory_bytes;
+      card.memory_used_bytes = bytes;
+    }
+  }
 
   void add_links() {
     if (!topology_ && !gave_up_) topology_ = run_({topology_words()}).front();

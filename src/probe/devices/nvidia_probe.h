@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -22,7 +23,7 @@ struct NvidiaPlan {
     at_once,     ///< beside the first query, which saves time
   };
   Topology topology = Topology::never;
-  bool queries_recovery_action = true;
+  std::optional<int> driver_branch = {};  ///< such as 550; newer fields are not queried
 };
 
 /// Asks nvidia-smi about the cards of a machine, which come by index.

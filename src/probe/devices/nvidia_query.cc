@@ -222,6 +222,10 @@ void take_cell(std::string_view field, std::string_view cell, Accelerator& card)
   } else if (field == "mig.mode.current") {
     const std::string word = to_lower(cell);
     if (word == "enabled" || word == "disabled") card.mig_mode = word == "enabled";
+  } else if (field == "display_active") {
+    card.has_display = cell == "Enabled";
+  } else if (field == c2c_field) {
+    card.counts_processes = cell == "Enabled";
   } else if (field == "name") {
     card.name = value_of(cell);
   }
@@ -269,12 +273,22 @@ void judge(const std::vector<std::string>& fields, const std::vector<std::string
       card.usable = false;
       card.problems.emplace_back(
           "its compute mode is Prohibited. To allow jobs, run 'nvidia-smi -c DEFAULT' as root");
+    } else if (fields[i] == fabric_field && card.usable && card.mig_mode != true &&
+               (cells[i] == "In Progress" || cells[i] == "Not Started")) {
+      // CUDA would fail with error 802. MIG slices do not use NVLink.
+      card.usable = false;
+      card.outage = DeviceOutage::unknown;
+      card.problems = {
+          "its NVLink fabric is not ready. Check that nvidia-fabricmanager is running"};
     } else if (weight_of_error(fields[i], cells[i]) > 0) {
       if (std::string error = fields[i] + ": Unknown Error"; error != fault)
         card.problems.push_back(std::move(error));
     }
   }
   card.unified_memory = card.unified_memory && card.usable && card.mig_mode != true;
+  // The GH200 also runs with drivers that are not queried for `c2c_field`.
+  if (card.unified_memory || card.name.find("GH200") != std::string::npos)
+    card.counts_processes = true;
 }
 
 }  // namespace
@@ -377,6 +391,9 @@ std::vector<std::string> nvidia_query_fields() {
           "utilization.gpu",
           "compute_mode",
           std::string(recovery_action_field),
+          "display_active",
+          std::string(fabric_field),
+          std::string(c2c_field),
           "name"};
 }
 
@@ -412,10 +429,13 @@ bool drop_unknown_nvidia_field(std::string_view message, std::vector<std::string
   constexpr std::size_t min_fields = 2;
   const std::optional<std::string> field = unknown_nvidia_field(message);
   if (!field || fields.size() <= min_fields || std::erase(fields, *field) == 0) return false;
-  if (is_video_field(*field))
+  std::erase(fields, c2c_field);
+  if (is_video_field(*field)) {
     std::erase_if(fields, is_video_field);
-  else
+  } else if (*field != recovery_action_field && *field != fabric_field && *field != c2c_field) {
     std::erase(fields, recovery_action_field);
+    std::erase(fields, fabric_field);
+  }
   return true;
 }
 

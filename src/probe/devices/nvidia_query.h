@@ -46,6 +46,10 @@ std::vector<Accelerator> parse_nvidia_xml(std::string_view text);
 
 /// The newest field that is queried. Drivers before 565 do not know it.
 inline constexpr std::string_view recovery_action_field = "gpu_recovery_action";
+/// The registration of a card with the NVLink fabric, from Hopper on.
+inline constexpr std::string_view fabric_field = "fabric.state";
+/// Whether a card has a coherent link to the CPU, over which the kernel uses its memory.
+inline constexpr std::string_view c2c_field = "c2c.mode";
 
 /// The fields to ask `nvidia-smi --query-gpu` for. `name` is last: cells are split by ", " and
 /// never quoted, so that only there a comma would do no harm. pstate, temperature and utilization
@@ -64,9 +68,9 @@ inline bool is_video_field(std::string_view field) {
   return field == "utilization.encoder" || field == "utilization.decoder";
 }
 
-/// Removes the field that `message` calls unknown. The video fields are removed together. A driver
-/// that lacks any other field lacks `recovery_action_field` too. Returns whether the query is worth
-/// repeating.
+/// Removes the field that `message` calls unknown. The video fields are removed together. With any
+/// other, the fields that such a driver probably lacks are removed too, which saves runs. Returns
+/// whether the query is worth repeating.
 bool drop_unknown_nvidia_field(std::string_view message, std::vector<std::string>& fields);
 
 /// A PCI address as sysfs writes it: `00000000:3A:00.0` is `0000:3a:00.0`. "" for what is none.

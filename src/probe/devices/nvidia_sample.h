@@ -30,6 +30,10 @@ std::optional<NvidiaSample> parse_nvidia_sample(std::string_view line,
 /// The processes of each card, by UUID.
 using NvidiaProcesses = std::map<std::string, std::vector<GpuProcess>>;
 
+inline std::vector<std::string> nvidia_process_query() {
+  return {"--query-compute-apps=gpu_uuid,pid,used_gpu_memory", "--format=csv,noheader,nounits"};
+}
+
 /// Parses CSV rows of `gpu_uuid,pid,used_gpu_memory`, without units, and ignores other lines. A
 /// process whose memory is unknown, as under WSL, has 0 bytes.
 NvidiaProcesses parse_nvidia_processes(std::string_view text);

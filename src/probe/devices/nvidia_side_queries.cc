@@ -1,5 +1,6 @@
 #include "probe/devices/nvidia_side_queries.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "gpl/posix/clock.h"
@@ -26,13 +27,16 @@ NvidiaSideQueries::NvidiaSideQueries(std::vector<Accelerator> cards, DeviceProbe
       link_(link) {}
 
 void NvidiaSideQueries::run() {
+  // No reading shows when the processes of such a card change.
+  const bool always_lists =
+      std::ranges::any_of(cards_, [](const Accelerator& card) { return *card.counts_processes; });
   Usage listed;
   bool has_failed = false;
   Instant due_at = posix::awake_clock() + times_.intervals(intervals_per_side_query);
   while (link_.stop.wait_for_wake()) {
     Usage usage = current_usage();
     const bool is_due = posix::awake_clock() >= due_at;
-    if (!is_due && (usage == listed || has_failed)) continue;
+    if (!is_due && ((usage == listed && !always_lists) || has_failed)) continue;
     has_failed = !list_processes(usage);
     listed = std::move(usage);
     if (is_due) {
@@ -48,8 +52,8 @@ NvidiaSideQueries::Usage NvidiaSideQueries::current_usage() const {
   Usage usage;
   for (const Accelerator& card : cards_) {
     const std::uint64_t used = readings.by_device[card.id].memory_used_bytes.value_or(0);
-    if (card.memory_bytes && used > *card.memory_bytes / in_use_parts &&
-        !readings.faults.contains(card.id))
+    const bool is_used = card.memory_bytes && used > *card.memory_bytes / in_use_parts;
+    if ((is_used || *card.counts_processes) && !readings.faults.contains(card.id))
       usage[card.id] = used;
   }
   return usage;
@@ -60,10 +64,7 @@ bool NvidiaSideQueries::list_processes(const Usage& usage) {
     for (const Accelerator& card : cards_) store_.set_processes(card.id, std::nullopt);
     return true;
   }
-  NvidiaRun tool(
-      options_,
-      {"--query-compute-apps=gpu_uuid,pid,used_gpu_memory", "--format=csv,noheader,nounits"},
-      times_.interval, link_.stop);
+  NvidiaRun tool(options_, nvidia_process_query(), times_.interval, link_.stop);
   const std::string text = tool.read_all(posix::awake_clock() + times_.start);
   NvidiaProcesses processes = parse_nvidia_processes(text);
   const bool has_worked = !processes.empty() || (tool.exit_status() == 0 && text.empty());

@@ -114,6 +114,7 @@ Accelerator CardInventory::describe(const Match& match, const std::string& failu
                : with_outage(last, DeviceOutage::faulty, "the driver no longer lists it");
   }
   Accelerator card = *match.listed;
+  if (!card.usable && *card.outage == DeviceOutage::unknown) return card;
   card.outage = DeviceOutage::none;
   if (card.usable) {
     if (card.index == match.index || is_selected_by_uuid(card)) return card;

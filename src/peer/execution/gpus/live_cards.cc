@@ -225,7 +225,11 @@ void LiveCards::take(const probe::GpuReadings& readings) {
     if (evidence.is_fault_current) {
       observe_fault(card, fault->second);
     } else if (reading != readings.by_device.end() && age != readings.ages.end()) {
-      const std::optional<std::uint64_t>& used_bytes = reading->second.memory_used_bytes;
+      std::optional<std::uint64_t> used_bytes = reading->second.memory_used_bytes;
+      // `attribute` fills in the amount.
+      if (*card.counts_processes)
+        used_bytes =
+            readings.processes.contains(card.id) ? std::optional<std::uint64_t>(0) : std::nullopt;
       evidence.is_measured = used_bytes || !card.memory_used_bytes;
       if (std::exchange(evidence.fault, std::nullopt) && !card.usable) schedule_.request();
       const Moment taken_at = now + milliseconds(-age->second.count_ms);
@@ -251,6 +255,9 @@ void LiveCards::attribute(Samples samples, const probe::GpuReadings& readings) {
         for (auto& [device, sample] : samples) {
           sample.foreign_bytes = foreign_gpu_bytes(processes[device]);
           sample.lists_processes = can_attribute(processes[device]);
+          // The list is some seconds old, so its total could include a job that has ended.
+          if (sample.used_bytes && *card_with_id(cards, device)->counts_processes)
+            sample.used_bytes = sample.foreign_bytes;
         }
         Attributed found{std::move(samples), ReservedCards(cards)};
         if (!found.reserved.empty()) found.foreign_holds = find_foreign_holds(cards, directory);
