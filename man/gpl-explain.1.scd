@@ -20,6 +20,8 @@ ended.
 	Other jobs hold the resources. The line shows who holds them, for how long, and how
 	many jobs are ahead. It also names a person who goes first by fair share
 	(*gpl-usage*(1)), or the cap that the job would exceed (*gpl-quota*(1)).
+	If free resources are reserved for another job, it names that job. It also reports
+	when the job that submitted this one holds the GPUs that it needs.
 
 *never*
 	No known peer could run the job, even when idle.
@@ -33,12 +35,22 @@ ended.
 	latter case the line starts with *idle*.
 
 The following lines list every reason why each peer cannot run the job: what was
-requested, what the peer has, and who is using it. The closest match comes last. The
+requested, what the peer has, and who is using it. The closest match follows. The
 reasons come from the same rules that the scheduler uses. For a service, the state of each
 replica and the last failure follow.
 
 _JOB_ is a job number, a job name or *last*. See JOBS in *gpl*(1). To check a job without
 submitting it, use *gpl run --explain*.
+
+# ESTIMATED START
+
+The line *estimated start* shows when the job, or the next task of an array, starts if
+every job runs until its *--time-limit*. Jobs that end early and new workers bring the
+start forward. Later submissions, fair share and transfers can delay it.
+
+There is no estimate for a job that is held or blocked, or that must wait for a job
+without a time limit. Only the first 100 queued jobs are examined, and fewer behind a
+large array or in a large cluster.
 
 # OPTIONS
 
@@ -49,6 +61,8 @@ submitting it, use *gpl run --explain*.
 	Print one object per job, in the format of *gpl run --explain --json*; see
 	*gpl-run*(1). Here *verdict* can also be *held* or *blocked*. *reason* names a quota
 	or share as in *gpl-status*(1), or is null.
+	*estimated_start_ms* is in milliseconds since the epoch, or null. *blocking_job* is the
+	holder of the reservation or the submitting job, or null.
 
 *--peers* _HOST_[:_PORT_],...
 	Connect through these peers. See *--peers* in *gpl-run*(1).

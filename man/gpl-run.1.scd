@@ -1487,12 +1487,13 @@ are not valid UTF-8 are replaced by U+FFFD.
 ## With --explain
 
 The object has *schema*, *verdict* (fits, waiting or never), *headline*, *asked*, *peers*
-and *nearest*. For *reason*, see *gpl-explain*(1).
+and *nearest*. For *reason*, *blocking_job* and *estimated_start_ms*, see *gpl-explain*(1).
 
 Each element of *peers* has *peer*, *fits* (yes, soon or no), *report_age_ms*,
 *free_by_ms*, *reasons* and *placement*. Each reason has a stable *code*, such as
 framework_missing, framework_version, same_path or gpu_held, and *subject*, *asked*, *has*, *free*,
-*holder* and *text*. Unknown values are null.
+*holder* and *text*. Unknown values are null. The value soon implies no time, and the
+table shows it as later.
 
 ## With --dry-run
 

@@ -190,7 +190,8 @@ Fields of *-O*, with their letters for *-o* and *-S*
 The priority is that of *gpl run --priority*. CPUs and memory are the requested amounts,
 but an *--exclusive* job that has started shows all CPUs of its nodes. It shows the request
 again if a node has left the cluster with the job's measurements.
-Start times are not estimated. *gpl explain* gives a more precise reason for waiting.
+StartTime and SchedNodes of a pending job are estimated from time limits, as described in
+*gpl-explain*(1). That command gives a more precise reason for waiting.
 
 # SACCT
 

@@ -367,6 +367,9 @@ about, or null), *services* (the names given to
 beginning of a command of about 64 KiB or more. The rest is among the job's input files,
 which may be deleted, unreachable or another user's.
 
+With _JOB_ and no filter, a queued job has *estimated_start_ms*, shown as *starts* in text.
+It is null if unknown, and after the first ten jobs. See ESTIMATED START in *gpl-explain*(1).
+
 ## Keys of provenance
 
 With _JOB_ and no filter, a job has the object *provenance*, or null if you may not read it.

@@ -291,6 +291,10 @@ Json outcome_json(const Outcome& outcome) {
   return json;
 }
 
+Json estimated_start_json(const Explanation& explanation) {
+  return *explanation.start ? Json((*explanation.start)->at.since_epoch_ms) : Json();
+}
+
 std::string explanation_json(const Explanation& explanation, const Requirement& requirement) {
   return to_text({{"schema", 1},
                   {"verdict", name_of(explanation.verdict)},
@@ -300,7 +304,9 @@ std::string explanation_json(const Explanation& explanation, const Requirement& 
                                  : Json(enumerator_name(*explanation.reason))},
                   {"asked", asked_json(requirement)},
                   {"peers", list_of(explanation.peers, answer_json)},
-                  {"nearest", or_null(explanation.nearest)}});
+                  {"nearest", or_null(explanation.nearest)},
+                  {"blocking_job", or_null(explanation.blocking_job->value)},
+                  {"estimated_start_ms", estimated_start_json(explanation)}});
 }
 
 std::string cluster_json(const wire::ClusterStatus& status) {

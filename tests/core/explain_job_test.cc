@@ -83,9 +83,70 @@ TEST_CASE("a job that fits and has not been placed is told that its turn has not
   const JobId first = scene.submit(for_cpus(8));
   const JobId second = scene.submit(for_cpus(1));
   CHECK(scene.verdict(first) == Verdict::waiting);
-  CHECK(scene.headline(first) == "waiting: about to start on lab1 or another peer");
+  CHECK(scene.headline(first) == "waiting: lab1 can run it, and it is first in the queue");
   CHECK(scene.headline(second) ==
         "waiting: lab1 can run it, but other jobs go first; 1 job is ahead in the queue");
+}
+
+TEST_CASE("starts are estimated up to the first job without a time limit") {
+  Explained scene({machine(8, {24})});
+  const JobDescription hour = with_limit(seconds(3600), for_cards(1));
+  scene.run(hour, PeerId{1}, a_card());
+  const JobId array = scene.submit(array_of(3, hour));
+  const JobId endless = scene.submit(for_cards(1));
+  const JobId last = scene.submit(hour);
+  const auto starts = estimate_starts(scene.state, scene.now());
+  CHECK((starts.at(array).at == scene.now() + seconds(3600)));
+  CHECK((starts.at(endless).at == scene.now() + seconds(14400)));
+  CHECK(!starts.contains(last));
+}
+
+TEST_CASE("an estimate backfills a job only if it ends before the large job starts") {
+  Explained scene({machine(8, {24, 24})});
+  scene.run(with_limit(seconds(100), for_cards(1)), PeerId{1}, a_card(0));
+  scene.run(with_limit(seconds(10), for_cards(1)), PeerId{1}, a_card(1));
+  scene.submit(with_limit(seconds(100), for_cards(2)));
+  const JobId slow = scene.submit(with_limit(seconds(91), for_cards(1)));
+  const JobId quick = scene.submit(with_limit(seconds(90), for_cards(1)));
+  const auto starts = estimate_starts(scene.state, scene.now());
+  CHECK((starts.at(slow).at == scene.now() + seconds(200)));
+  CHECK((starts.at(quick).at == scene.now() + seconds(10)));
+}
+
+TEST_CASE("a job beside a free card is told for which job it is reserved") {
+  Explained scene({machine(8, {24, 24})});
+  scene.run(for_cards(1), PeerId{1}, a_card());
+  scene.submit(for_cards(2));
+  CHECK(scene.headline(scene.submit(for_cards(1)))
+            .starts_with("waiting: the free resources of lab1 are reserved for job 2"));
+}
+
+TEST_CASE("a GPU job that lacks only a CPU is listed as waiting for that") {
+  Explained scene({machine(2, {24})});
+  scene.run_on_cpus(2, PeerId{1});
+  const JobId job = scene.submit(for_cards(1));
+  CHECK(why_it_waits(scene.state, job, scene.now()).text == "waiting for 1 CPU on lab1");
+}
+
+TEST_CASE("a parent is named only while no other machine could run its child") {
+  Explained scene({machine(8, {24})});
+  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
+  JobDescription nested = for_cards(1);
+  nested.parent = scene.run(for_cards(1), PeerId{1}, a_card());
+  const JobId child = scene.submit(nested);
+  CHECK(
+      scene.headline(child).starts_with("waiting: it was submitted from job 1, which holds a GPU"));
+  scene.run(for_cards(1), scene.add(machine(8, {24})), a_card());
+  CHECK(scene.of(child).explanation.blocking_job.is_default());
+}
+
+TEST_CASE("too many GPUs for one machine are suggested as nodes") {
+  const Explained scene({machine(8, {24, 24}), machine(8, {24, 24})});
+  const auto advice = [&](const JobDescription& job) {
+    return suggest_nodes(job, explain_new(scene.state, job.requirement, true, scene.now()));
+  };
+  CHECK(advice(for_cards(4)).ends_with("--nodes 2 --gpus 2"));
+  CHECK(advice(for_cards(6)).empty());
 }
 
 TEST_CASE("an array at its limit waits for its own tasks") {

@@ -1,6 +1,7 @@
 #include "commands.h"
 #include "gpl/client/job_words.h"
 #include "gpl/client/service_status.h"
+#include "gpl/client/status_table.h"
 #include "gpl/posix/clock.h"
 #include "gpl/views/json.h"
 
@@ -36,12 +37,14 @@ std::string format_replicas(const wire::JobSummary& job) {
 
 int explain_one(Call& call, const wire::JobSummary& job) {
   Result<wire::Explained> explained =
-      call.session->ask_for<wire::Explained>(wire::AskExplanation{job.id, {}});
+      call.session->ask_for<wire::Explained>(wire::AskExplanation{job.id, {}, {}, true});
   if (!explained.ok()) return complain_of_answer(explained.error(), *call.session);
   const Explanation& explanation = explained.value().explanation;
+  const std::string start = client::format_start(explanation, posix::wall_clock());
   if (!call.options.has("json"))
     return print((call.jobs.size() > 1 ? name_of_job(job.id) + ": " : "") +
-                 client::explanation_words(explanation) + format_replicas(job));
+                 client::explanation_words(explanation) +
+                 (start.empty() ? "" : "estimated start: " + start + "\n") + format_replicas(job));
   const Requirement requirement = job.description ? job.description->requirement : Requirement();
   return print(views::explanation_json(explanation, requirement));
 }
@@ -55,7 +58,7 @@ int explain(Call& call) {
     left = left.subspan(jobs.size());
     std::vector<wire::Question> questions;
     for (const client::ChosenJob& chosen : jobs)
-      questions.emplace_back(wire::AskExplanation{chosen.job.id, {}});
+      questions.emplace_back(wire::AskExplanation{chosen.job.id, {}, {}, true});
     call.session->prefetch(questions);
     for (const client::ChosenJob& chosen : jobs)
       worst = std::max(worst, explain_one(call, chosen.job));

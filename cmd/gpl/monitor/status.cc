@@ -20,6 +20,7 @@
 #include "gpl/posix/clock.h"
 #include "gpl/views/json.h"
 #include "gpl/views/resources_json.h"
+#include "gpl/wire/status_fields.h"
 
 namespace gpl::cmd {
 namespace {
@@ -191,6 +192,21 @@ int show_all(client::Session& session, const ParsedOptions& options) {
   return print_job_list(jobs.value(), options);
 }
 
+/// Returns one element for each job. Estimates are costly, so only the first queued jobs get one.
+std::vector<Explanation> explain_queued(client::Session& session,
+                                        const std::vector<wire::JobSummary>& jobs) {
+  std::vector<Explanation> waits(jobs.size());
+  for (std::size_t i = 0, left = 10; i < jobs.size() && left > 0; ++i) {
+    if (wire::status_of(jobs[i]).state != JobState::queued) continue;
+    --left;
+    auto response =
+        session.ask_for<wire::Explained>(wire::AskExplanation{jobs[i].id, {}, {}, true});
+    if (!response.ok()) break;  // the status is useful without it
+    waits[i] = std::move(response.value().explanation);
+  }
+  return waits;
+}
+
 int show_jobs(client::Session& session, const ParsedOptions& options) {
   client::JobScope scope;
   scope.everyone = options.has("everyone");
@@ -206,6 +222,7 @@ int show_jobs(client::Session& session, const ParsedOptions& options) {
   if (scope.details) client::read_last_lines(session, jobs, 10);
   if (options.has("quiet") && !options.has("json")) return print_numbers(jobs);
   const std::vector<wire::JobResources> used = client::fetch_resources(session, jobs);
+  const std::vector<Explanation> waits = explain_queued(session, jobs);
   if (options.has("json")) {
     Json list = Json::array();
     for (std::size_t i = 0; i < jobs.size(); ++i) {
@@ -214,6 +231,8 @@ int show_jobs(client::Session& session, const ParsedOptions& options) {
       list.back()["provenance"] = client::provenance_json(jobs[i]);
       list.back()["grid"] = client::grid_status_json(session, jobs[i], chosen.value());
       list.back()["used"] = views::resources_json(used[i], false);
+      if (wire::status_of(jobs[i]).state == JobState::queued)
+        list.back()["estimated_start_ms"] = views::estimated_start_json(waits[i]);
     }
     return print(to_text({{"schema", 1}, {"jobs", std::move(list)}}));
   }
@@ -223,7 +242,8 @@ int show_jobs(client::Session& session, const ParsedOptions& options) {
     constexpr std::size_t max_jobs_with_results = 10;  // each may take a second
     text += client::job_text(
         jobs[i], now, used[i],
-        jobs.size() <= max_jobs_with_results ? client::format_call_result(session, jobs[i]) : "");
+        jobs.size() <= max_jobs_with_results ? client::format_call_result(session, jobs[i]) : "",
+        waits[i]);
     text += client::format_grid_status(session, jobs[i], chosen.value());
   }
   const int code = print(text);

@@ -38,6 +38,10 @@ std::string job_history_text(const std::vector<wire::JobSummary>& jobs, const Sc
 
 /// One job with all that is known of it: a line, then a line for each thing, indented.
 std::string job_text(const wire::JobSummary& job, Instant now,
-                     const wire::JobResources& resources = {}, const std::string& call_result = "");
+                     const wire::JobResources& resources = {}, const std::string& call_result = "",
+                     const Explanation& wait = {});
+
+/// Returns the estimated start as text, or "" if there is none.
+std::string format_start(const Explanation& explanation, Instant now);
 
 }  // namespace gpl::client

@@ -10,11 +10,13 @@
 #include "gpl/core/members.h"
 #include "gpl/core/peer_view.h"
 #include "gpl/core/requirement.h"
+#include "gpl/core/start_estimate.h"
 #include "gpl/core/text.h"
 
 namespace gpl {
 
 class ClusterState;
+struct JobDescription;
 
 /// Two sizes to be compared by a person: in MiB or bytes where they differ but would look equal.
 struct MemoryWords {
@@ -67,6 +69,9 @@ struct Explanation {
   /// A nested call that can never start, and that its caller should cancel to end the deadlock.
   /// Without a job: the requirement alone exceeds the caller's quota.
   Hint<4, bool> is_deadlocked = {};
+  /// The job whose reservation keeps this one out, or its parent that holds the GPUs.
+  Hint<5, JobId> blocking_job = {};
+  Hint<5, Boxed<StartEstimate>> start = {};  ///< only on request
 };
 
 /// Returns the headline without its leading "VERDICT: ", for use as an error message.
@@ -106,11 +111,15 @@ Explanation explain_new(const ClusterState& state, const Requirement& requiremen
                         bool all_reported, Instant now, std::uint32_t nodes = 1,
                         std::optional<Duration> time_limit = {});
 
+/// For a job that no machine can run: returns a sentence, starting with ". ", that suggests how to
+/// spread its GPUs over several nodes. Returns "" if that would not help.
+std::string suggest_nodes(const JobDescription& job, const Explanation& refusal);
+
 struct Wait {
   JobReason reason = JobReason::none;
   std::string text;  ///< a few words, for a row of a listing
 };
-/// Returns why a job waits. This is cheap, because it checks no peer's resources. Requires a known
+/// Returns why a job waits. This is cheap, because it judges a few peers at most. Requires a known
 /// job.
 Wait why_it_waits(const ClusterState& state, JobId job, Instant now);
 

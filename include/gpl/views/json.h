@@ -89,4 +89,7 @@ std::string notification_json(const wire::JobSummary& job);
 /// That of `gpl peers --json`.
 std::string peers_json(const wire::ClusterStatus& status);
 
+/// Milliseconds since the epoch, or null.
+Json estimated_start_json(const Explanation& explanation);
+
 }  // namespace gpl::views

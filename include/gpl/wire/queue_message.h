@@ -11,6 +11,7 @@
 #include "gpl/core/feature_level.h"
 #include "gpl/core/id.h"
 #include "gpl/core/job.h"
+#include "gpl/core/start_estimate.h"
 #include "gpl/core/time.h"
 
 /// A compact listing of jobs with the state of every task. Unlike ListJobs, it includes every
@@ -31,6 +32,7 @@ struct AskQueue {
   std::optional<Duration> ended_within = {};  ///< also lists the tasks that ended this recently
   bool details = false;  ///< requests QueueJob::details, which may require reading the disk
   QueueCursor from = {};
+  Hint<5, bool> estimates_starts = {};  ///< requests QueueJob::start
 };
 
 /// Consecutive tasks in the same state. A gang counts as one task.
@@ -82,6 +84,7 @@ struct QueueJob {
   Wait wait = Wait::resources;
   std::vector<QueueTasks> tasks = {};  ///< ascending; a large array continues on the next page
   Boxed<QueueDetails> details = {};
+  Hint<5, Boxed<StartEstimate>> start = {};
 };
 
 struct QueuePage {

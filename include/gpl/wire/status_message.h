@@ -47,6 +47,7 @@ struct AskExplanation {
   std::optional<JobId> job;
   Requirement requirement;                           ///< without a job
   Hint<3, std::optional<Duration>> time_limit = {};  ///< without a job
+  Hint<5, bool> estimates_start = {};                ///< with a job: requests Explanation::start
 };
 /// What is wrong with the peer that is asked. Answered with Health.
 struct AskHealth {};

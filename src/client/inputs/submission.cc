@@ -420,7 +420,8 @@ Status Submission::bring_tree(Session& session, const Voice& voice) {
     if (!said.ok()) return said.error();
     const Explanation& why = said.value().explanation;
     if (why.verdict == Verdict::never) {
-      Error error = refusal({125, headline_without_verdict(why), why});
+      Error error =
+          refusal({125, headline_without_verdict(why) + suggest_nodes(request_.job, why), why});
       error.message += suggest_other_python(session, request_, why);
       return error;
     }

@@ -323,7 +323,8 @@ std::string requirement_words(const Requirement& asked) {
 std::string explanation_words(const Explanation& explanation) {
   TextTable table{{"PEER", "FITS", "WHY"}, {}};
   for (const PeerAnswer& peer : explanation.peers) {
-    table.rows.push_back({{printable(peer.peer), std::string(name_of(peer.fits))}});
+    const std::string fits(peer.fits == PeerAnswer::Fits::soon ? "later" : name_of(peer.fits));
+    table.rows.push_back({{printable(peer.peer), fits}});
     if (!peer.why.empty()) table.rows.back().cells.push_back(printable(peer.why));
   }
   std::string text = printable(explanation.headline) + "\n";
@@ -376,8 +377,15 @@ std::string local_time(Instant at, Shown shown) {
   return time;
 }
 
+std::string format_start(const Explanation& explanation, Instant now) {
+  const StartEstimate* start = explanation.start->get();
+  if (start == nullptr) return "";
+  return local_time(start->at) + ", in about " + format_short(std::max(start->at, now) - now) +
+         ", if jobs use their full time limits";
+}
+
 std::string job_text(const wire::JobSummary& job, Instant now, const wire::JobResources& resources,
-                     const std::string& call_result) {
+                     const std::string& call_result, const Explanation& wait) {
   Lines lines;
   lines.add("name", printable(job.name));
   lines.add("command", printable(shell_words(job.command)));
@@ -386,6 +394,9 @@ std::string job_text(const wire::JobSummary& job, Instant now, const wire::JobRe
                         (job.user->empty() ? "" : " (" + printable(job.submitter_name) + ")"));
   lines.add("submitted", at_words(job.submitted_at, now));
   if (job.started_at) lines.add("started", at_words(*job.started_at, now));
+  if (!wait.blocking_job.is_default())
+    lines.add("reason", printable(headline_without_verdict(wait)));
+  lines.add("starts", format_start(wait, now));
   if (job.ended_at) lines.add("ended", at_words(*job.ended_at, now));
   lines.add("where", printable(joined(job.where, ", ")));
   lines.add("tasks", task_words(job, now));

@@ -371,6 +371,27 @@ Explanation explain_new(const ClusterState& state, const Requirement& requiremen
   return explanation;
 }
 
+std::string suggest_nodes(const JobDescription& job, const Explanation& refusal) {
+  if (!std::holds_alternative<Single>(job.shape) || is_service(job) || job.spec.calls ||
+      *job.spec.is_session)
+    return "";
+  std::vector<int> counts;  // of the peers that lack only cards
+  for (const PeerAnswer& peer : refusal.peers) {
+    const std::vector<Reason>& reasons = peer.fit.reasons;
+    const auto count = std::ranges::find(reasons, ReasonCode::gpu_count, &Reason::code);
+    if (count != reasons.end() && std::ranges::count(reasons, false, &Reason::passes) == 1)
+      counts.push_back(number_in<int>(count->has).value_or(0));
+  }
+  for (int nodes = 2; nodes <= std::ssize(counts); ++nodes) {
+    const int each = job.requirement.gpus / nodes;
+    if (each * nodes == job.requirement.gpus &&
+        std::ranges::count_if(counts, [&](int count) { return count >= each; }) >= nodes)
+      return ". For a distributed job, pass --nodes " + std::to_string(nodes) +
+             (*job.spec.batch ? " --gpus-per-node " : " --gpus ") + std::to_string(each);
+  }
+  return "";
+}
+
 std::string headline_without_verdict(const Explanation& explanation) {
   const std::string prefix = std::string(name_of(explanation.verdict)) + ": ";
   return explanation.headline.substr(explanation.headline.starts_with(prefix) ? prefix.size() : 0);

@@ -27,4 +27,16 @@ std::optional<Wait> service_wait(const ClusterState& state, const JobRecord& job
 /// Returns "" unless the service's --port is all that keeps it from starting.
 std::string format_port_wait(const ClusterState& state, const JobRecord& job, Instant now);
 
+struct BlockingJob {
+  JobId job;
+  std::string text;
+};
+/// For a job that fits on `peer` and still waits: the job that has reserved the peer or the quota.
+std::optional<BlockingJob> find_reserving_job(const ClusterState& state, const JobRecord& job,
+                                              PeerId peer, Instant now);
+/// The job from which this one was submitted, directly or not, if it holds GPUs that no available
+/// machine can replace. Function calls have their own check in call_deadlock.h.
+std::optional<BlockingJob> find_blocking_parent(const ClusterState& state, const JobRecord& job,
+                                                Instant now);
+
 }  // namespace gpl

@@ -149,13 +149,23 @@ std::string job_headline(const PeerAnswer& answer, const std::vector<PeerView>& 
 }
 
 // It fits, and has not been placed.
-std::string turn_headline(const Explanation& explanation, std::size_t in_front) {
+void explain_turn(const ClusterState& state, const JobRecord& job, std::size_t in_front,
+                  Instant now, Explanation& explanation) {
   const auto fitting =
       std::find_if(explanation.peers.begin(), explanation.peers.end(),
                    [](const PeerAnswer& peer) { return peer.fits == PeerAnswer::Fits::yes; });
   assert(fitting != explanation.peers.end());
-  if (in_front == 0) return "waiting: about to start on " + fitting->peer + " or another peer";
-  return "waiting: " + fitting->peer + " can run it, but other jobs go first";
+  std::string text = fitting->peer + " can run it, " +
+                     (in_front == 0 ? "and it is first in the queue" : "but other jobs go first");
+  // The answers of pools follow those of the peers.
+  const auto index = static_cast<std::size_t>(fitting - explanation.peers.begin());
+  if (const std::vector<PeerId> peers = state.peers(); index < peers.size())
+    if (const auto holder = find_reserving_job(state, job, peers[index], now)) {
+      text = holder->text;
+      explanation.blocking_job = holder->job;
+    }
+  explanation.verdict = Verdict::waiting;
+  explanation.headline = "waiting: " + text + words_in_front(in_front);
 }
 
 /// Names the peers that recently declined the job; "" if there are none.
@@ -204,6 +214,11 @@ void explain_waiting(const ClusterState& state, const JobRecord& job,
     explanation.verdict = Verdict::waiting;
     explanation.headline = "waiting: the last attempt " + format_last_attempt(job) +
                            ". Retrying in " + format_short(*at - now);
+  } else if (const auto parent = find_blocking_parent(state, job, now);
+             parent && explanation.verdict != Verdict::never) {
+    explanation.verdict = Verdict::waiting;
+    explanation.headline = "waiting: " + parent->text;
+    explanation.blocking_job = parent->job;
   } else if (const std::string quota = format_quota_wait(state, job);
              !quota.empty() && explanation.verdict != Verdict::never) {
     explanation.verdict = Verdict::waiting;
@@ -223,8 +238,7 @@ void explain_waiting(const ClusterState& state, const JobRecord& job,
     explanation.verdict = Verdict::waiting;
     explanation.headline = "waiting: " + links;
   } else if (explanation.verdict == Verdict::fits) {
-    explanation.verdict = Verdict::waiting;
-    explanation.headline = turn_headline(explanation, in_front) + words_in_front(in_front);
+    explain_turn(state, job, in_front, now, explanation);
   } else if (is_gang(*job.description)) {
     explanation.headline += words_in_front(in_front);
   } else if (explanation.verdict == Verdict::waiting) {

@@ -7,6 +7,7 @@
 
 #include "core/place/data_search.h"
 #include "core/place/explanation_parts.h"
+#include "core/place/search.h"
 #include "core/pool/pool_explanation.h"
 #include "gpl/core/environment_builds.h"
 #include "gpl/core/explain.h"
@@ -81,6 +82,26 @@ std::string format_withdrawn_cards(const ClusterState& state, const Requirement&
                                : std::to_string(count) + (count == 1 ? " is " : " are ") +
                                      std::string(name));
   return parts.empty() ? "" : "; " + joined(parts, ", ");
+}
+
+/// Returns "" unless a machine has everything free for this GPU job except CPUs.
+std::string format_cpu_wait(const ClusterState& state, const JobDescription& job, Instant now) {
+  const Requirement& asked = job.requirement;
+  if (asked.gpus == 0 || *asked.is_exclusive || is_gang(job)) return "";
+  const int cpus = asked.cpus.value_or(1);
+  int views_left = 4;  // a listing has many rows
+  for (const PeerId id : state.peers()) {
+    const PeerOffer& offer = state.find_peer(id)->offer;
+    if (std::ssize(offer.accelerators) < asked.gpus || offer.host.cpus < cpus ||
+        state.free_cpus(id) >= cpus || (!asked.on.empty() && asked.on != offer.name))
+      continue;
+    PeerView view = state.view_of(id);
+    view.cpus_held = 0;
+    if (!lacks_free_gpus(asked, view) && judge(asked, view, now).fits())
+      return "waiting for " + counted(static_cast<std::uint64_t>(cpus), "CPU") + " on " + view.name;
+    if (--views_left == 0) break;
+  }
+  return "";
 }
 
 /// What it asks for, in a few words: what of that is missing takes the scheduler to say.
@@ -179,6 +200,8 @@ Wait why_it_waits(const ClusterState& state, JobId id, Instant now) {
   if (!format_gang_obstacle(state, *job.description, now).empty())
     return {JobReason::resources, "waiting for machines that reach each other; see 'gpl doctor'"};
   Wait wait = wait_for_room(state, job.description->requirement, now);
+  if (std::string cpus = format_cpu_wait(state, *job.description, now); !cpus.empty())
+    wait.text = std::move(cpus);
   if (const std::uint32_t nodes = least_peers(job.description->shape);
       nodes > 1 && wait.reason == JobReason::resources)
     wait.text = wait.text == waiting_for_any_peer ? "waiting for " + counted(nodes, "node")

@@ -18,8 +18,8 @@ constexpr int exit_failed = 125;
 /// How long a new leader waits for every peer's resources before it refuses a job as impossible.
 constexpr Duration reports_at_most = seconds(10);
 
-wire::Refused never(Explanation explanation) {
-  std::string text = headline_without_verdict(explanation);
+wire::Refused never(const JobDescription& job, Explanation explanation) {
+  std::string text = headline_without_verdict(explanation) + suggest_nodes(job, explanation);
   return {exit_failed, std::move(text), std::move(explanation)};
 }
 
@@ -99,7 +99,7 @@ std::variant<command::Submit, wire::Refused> admit(const ClusterState& state,
   if (placings.empty() && !job.allow_pending) {
     Explanation explanation = explain_new(state, job.requirement, all_reported, now,
                                           least_peers(job.shape), job.spec.time_limit);
-    if (explanation.verdict == Verdict::never) return never(std::move(explanation));
+    if (explanation.verdict == Verdict::never) return never(job, std::move(explanation));
     if (const std::string links = format_gang_obstacle(state, job, now);
         !links.empty() && all_reported && state.pools().empty())
       return wire::Refused{exit_failed, links + ", or pass --allow-pending to wait", std::nullopt};

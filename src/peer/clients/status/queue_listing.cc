@@ -91,6 +91,10 @@ class QueuePager {
     entry.priority = description.priority;
     entry.nodes = least_peers(description.shape);
     if (!job.has_ended()) entry.wait = wait_of(job);
+    if (*request_.estimates_starts && job.waiting_count > 0) {
+      if (!starts_) starts_ = estimate_starts(state_, page_.now);
+      if (starts_->contains(job.id)) entry.start->emplace() = starts_->at(job.id);
+    }
     cost_ += entry.name.size() + entry.partition.size() + entry.account.size() +
              (request_.details ? details_cost : 0);
     if (const auto* array = std::get_if<Array>(&description.shape)) {
@@ -208,6 +212,7 @@ class QueuePager {
   const wire::AskQueue& request_;
   const std::function<std::string(PeerId)>& peer_name_;
   std::vector<JobId> first_in_queue_;
+  std::optional<std::map<JobId, StartEstimate>> starts_;
   wire::QueuePage page_;
   std::size_t cost_ = 0;
 };

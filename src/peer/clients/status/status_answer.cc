@@ -484,6 +484,10 @@ void tell_explanation(const StatusContext& context, ClientSession& session,
   if (asked.job) {
     if (session.job_for(question, *asked.job, false) == nullptr) return;
     Explanation explanation = explain_job(*state, *asked.job, posix::wall_clock()).explanation;
+    if (*asked.estimates_start && explanation.verdict == Verdict::waiting)
+      if (const auto starts = estimate_starts(*state, posix::wall_clock(), asked.job);
+          starts.contains(*asked.job))
+        explanation.start->emplace() = starts.at(*asked.job);
     wire::adapt_to_level(explanation, session.level());
     return session.answer(question, wire::Explained{std::move(explanation)});
   }

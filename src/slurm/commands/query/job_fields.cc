@@ -154,8 +154,17 @@ std::string batch_host(Row row, Dialect dialect) {
   return row.status->peers.front();
 }
 
+/// An array's estimate is that of its first pending task.
+const StartEstimate* estimate_of(Row row) {
+  if (!row.is_pending() || !*row.job->start) return nullptr;
+  const auto first = std::ranges::find(row.job->tasks, row.status->phase, &wire::QueueTasks::phase);
+  return row.tasks.empty() || row.tasks.front().first == first->tasks.first ? row.job->start->get()
+                                                                            : nullptr;
+}
+
 /// The start of a very short job is not recorded. A job that never ran starts at its end.
 std::optional<Instant> start(Row row) {
+  if (const StartEstimate* estimate = estimate_of(row)) return estimate->at;
   if (row.is_pending())
     return row.job->wait == Reason::start_time ? row.job->eligible_at : std::nullopt;
   return row.started_at ? row.started_at : row.ended_at;
@@ -340,7 +349,9 @@ constexpr JobField table[] = {
     {{'N', "nodelist", "NODELIST"}, "NodeList", 15, nothing, node_list},
     {{'B', "batchhost", "EXEC_HOST"}, "", 0, nothing, batch_host},
     {{'Y', "schednodes", "SCHEDNODES"}, "", 0, nothing,
-     [](Row, Dialect d) { return or_null("", d); }},
+     [](Row r, Dialect d) {
+       return or_null(estimate_of(r) != nullptr ? joined(estimate_of(r)->peers, ",") : "", d);
+     }},
     {{'D', "numnodes", "NODES"}, "NNodes", 8, nothing,
      [](Row r, Dialect) { return to_string(nodes(r)); }},
     {{'C', "numcpus", "CPUS"}, "AllocCPUS NCPUS", 10, details,

@@ -70,8 +70,9 @@ Result<int> show_jobs(const std::vector<std::string>& ids, bool on_one_line) {
   const auto references = parse_job_references(ids);
   if (!references.ok()) return fail_plainly("scontrol_print_job error: Invalid job id specified");
   Result<JobListing> listing = JobListing::fetch(
-      references.value(),
-      {.ended_within = ids.empty() ? min_job_age : longest_duration, .details = true});
+      references.value(), {.ended_within = ids.empty() ? min_job_age : longest_duration,
+                           .details = true,
+                           .estimates_starts = true});
   if (!listing.ok()) return listing.error();
   for (const JobReference& reference : listing.value().references())
     if (listing.value().rows_of(reference).empty())

@@ -78,6 +78,12 @@ Result<int> squeue(const cli::ParsedOptions& options) {
     request.ended_within = min_job_age;
   request.details = any_field_needs(layout.value().columns, JobField::Needs::details) ||
                     any_field_needs(keys.value(), JobField::Needs::details);
+  const auto is_estimated = [&](const auto& use) {
+    return fields[use.field].letter == 'S' || fields[use.field].letter == 'Y';
+  };
+  request.estimates_starts = options.has("start") ||
+                             std::ranges::any_of(layout.value().columns, is_estimated) ||
+                             std::ranges::any_of(keys.value(), is_estimated);
   Result<JobListing> listing = JobListing::fetch(references.value(), request);
   if (!listing.ok()) {
     const Error& error = listing.error();

@@ -8,6 +8,7 @@
 
 #include "gpl/cli/output.h"
 #include "gpl/client/job_words.h"
+#include "gpl/client/submission.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
@@ -99,6 +100,10 @@ int waited_exit_code(const Outcome& outcome) {
 Result<int> wait_for_batch_job(client::Session& session, JobId id) {
   client::ChosenJob chosen;
   chosen.job.id = id;
+  // The enclosing job may itself hold the GPUs that this one needs.
+  const client::Voice voice(false);
+  std::optional<client::QueueWatch> queue;
+  if (client::enclosing_job() != JobId{}) queue.emplace(session, id, false, voice);
   const auto ends = client::wait_for(session, {chosen}, std::nullopt);
   if (!ends.ok()) return ends.error();
   const Outcome& outcome = *ends.value().front().outcome;

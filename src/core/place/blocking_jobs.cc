@@ -1,0 +1,112 @@
+// Finds the job that keeps another one waiting: the holder of a reservation, or its own parent.
+
+#include <algorithm>
+#include <set>
+#include <string_view>
+
+#include "core/place/explanation_parts.h"
+#include "core/place/room.h"
+#include "core/pool/pool_explanation.h"
+#include "gpl/core/fair_share.h"
+#include "gpl/core/scheduler.h"
+
+namespace gpl {
+
+/// Reservations exist only in the leader's memory, so this infers them from the queue.
+std::optional<BlockingJob> find_reserving_job(const ClusterState& state, const JobRecord& job,
+                                              PeerId peer, Instant now) {
+  constexpr std::size_t max_examined_jobs = 100;
+  const std::string_view person = person_of(job);
+  const ResourceAmounts caps = state.accounts().quota_of(person).caps;
+  const ResourceAmounts used = state.accounts().use_of(person).regular;
+  Room room(state, peer);
+  const PeerView drained = with_services_only(state, room);
+  std::set<JobId> holders;  // at most one of each person
+  std::set<std::string_view> finished_people;
+  std::optional<BlockingJob> earmark;
+  for (const JobId id : queue_order(state, now, max_examined_jobs)) {
+    const JobRecord& other = *state.find_job(id);
+    if (id == job.id) finished_people.insert(person);
+    if (finished_people.contains(person_of(other)) || state.placings_left(id) == 0 ||
+        state.ready(id, now, 1).empty() ||
+        (*other.description->preemptible && !*job.description->preemptible))
+      continue;
+    if (const ResourceAmounts demand = demand_of(*other.description);
+        !earmark && person_of(other) == person && !*job.description->preemptible &&
+        fits_caps(caps, {}, demand) && !fits_caps(caps, used + demand, demand_of(*job.description)))
+      earmark = BlockingJob{id, "the rest of " + format_person(person) +
+                                    "'s quota is reserved for " + name_of_job(id)};
+    const Requirement asked = asked_in_cluster(other.description->requirement);
+    if (!format_quota_wait(state, other).empty() || room.refuses(other, now, true) ||
+        !judge(asked, drained, now).fits() ||
+        (!is_gang(*other.description) && judge(asked, room.view(), now).fits()))
+      continue;
+    holders.insert(id);
+    finished_people.insert(person_of(other));
+  }
+  if (holders.empty() || (earmark && holders.contains(earmark->job))) return earmark;
+  return BlockingJob{*holders.begin(), "the free resources of " + drained.name +
+                                           " are reserved for " + name_of_job(*holders.begin())};
+}
+
+/// The assignments with GPUs of the job's parent, its parent, and so on.
+static std::vector<const PlacedTasks*> gpu_holding_ancestors(const ClusterState& state,
+                                                             const JobRecord& job) {
+  constexpr int max_depth = 16;
+  std::vector<const PlacedTasks*> found;
+  const JobRecord* child = &job;
+  for (int depth = 0; depth < max_depth; ++depth) {
+    const JobRecord* parent = state.find_job(*child->description->parent);
+    if (parent == nullptr || parent->id >= child->id) break;
+    for (const AttemptId id : state.placed_of(parent->id))
+      if (const PlacedTasks* placed = state.find_placed(id); !placed->allocation.devices.empty())
+        found.push_back(placed);
+    child = parent;
+  }
+  return found;
+}
+
+std::optional<BlockingJob> find_blocking_parent(const ClusterState& state, const JobRecord& job,
+                                                Instant now) {
+  const JobDescription& description = *job.description;
+  if (description.requirement.gpus == 0 || description.spec.calls || job.under_way_count > 0)
+    return std::nullopt;
+  const std::vector<const PlacedTasks*> ancestors = gpu_holding_ancestors(state, job);
+  if (ancestors.empty()) return std::nullopt;
+  const auto blocked_by = [](JobId parent, const char* what) {
+    return BlockingJob{parent, "it was submitted from " + name_of_job(parent) + ", which holds " +
+                                   what + " that it needs. If " + name_of_job(parent) +
+                                   " waits for it, neither can finish: run the command directly "
+                                   "there, or submit it without waiting"};
+  };
+  const ResourceAmounts caps = state.accounts().quota_of(person_of(job)).caps;
+  ResourceAmounts used;
+  for (const PlacedTasks* placed : ancestors) {
+    const JobRecord& parent = *state.find_job(placed->job);
+    if (*description.preemptible || *parent.description->preemptible ||
+        person_of(parent) != person_of(job))
+      continue;
+    used.gpus += placed->allocation.devices.size();
+    if (fits_caps(caps, {}, demand_of(description)) &&
+        !fits_caps(caps, used, demand_of(description)))
+      return blocked_by(parent.id, "the GPU quota");
+  }
+  const Requirement asked = asked_in_cluster(description.requirement);
+  std::uint32_t missing = least_peers(description.shape);
+  std::optional<JobId> holder;
+  for (Room& room : open_rooms(state, {})) {
+    PeerView view = emptied(room.view());
+    bool fits = !refuses_permanently(job.refused_by, room.peer()) && judge(asked, view, now).fits();
+    for (const PlacedTasks* placed : ancestors) {
+      if (!fits || placed->peer != room.peer()) continue;
+      hold(view, placed->job, {0, 0, placed->allocation.devices, ""});
+      fits = judge(asked, view, now).fits();
+      if (!fits) holder = placed->job;
+    }
+    if (fits && --missing == 0) return std::nullopt;
+  }
+  if (!holder || wait_for_pool(state, job, now)) return std::nullopt;
+  return blocked_by(*holder, "a GPU");
+}
+
+}  // namespace gpl

@@ -1,0 +1,240 @@
+#include "gpl/core/start_estimate.h"
+
+#include <algorithm>
+#include <limits>
+#include <set>
+#include <string_view>
+
+#include "core/place/room.h"
+#include "gpl/core/environment_builds.h"
+#include "gpl/core/fair_share.h"
+#include "gpl/core/links.h"
+#include "gpl/core/scheduler.h"
+
+namespace gpl {
+namespace {
+
+/// Books each queued task at the earliest time at which it delays no earlier booking. This is
+/// conservative backfilling. It serves one estimate.
+class Timetable {
+ public:
+  Timetable(const ClusterState& state, Instant now) : state_(state), now_(now) {
+    for (Room& room : open_rooms(state, {})) {
+      machines_.push_back({room, room.view()});
+      machines_.back().idle.loads.clear();
+      for (const AttemptId id : state.placed_on(room.peer())) {
+        const PlacedTasks& placed = *state.find_placed(id);
+        if (waits_in_slot(placed)) continue;
+        release_in_view(machines_.back().idle, placed.allocation);
+        add(machines_.size() - 1,
+            {state.find_job(placed.job), now, latest_end(placed), placed.allocation});
+      }
+    }
+  }
+
+  bool can_continue() const { return !ends_.empty() && work_ < max_work; }
+
+  /// Books all waiting tasks of the job, and returns the start of the first.
+  std::optional<StartEstimate> book_job(const JobRecord& job) {
+    const std::optional<Instant> ready = state_.ready_at(job.id);
+    if (!ready || *ready == once_unblocked || awaits_builds(state_, job)) return std::nullopt;
+    const Requirement asked = asked_in_cluster(job.description->requirement);
+    std::multiset<Instant> own_ends;
+    for (const AttemptId id : state_.placed_of(job.id))
+      if (const PlacedTasks& placed = *state_.find_placed(id);
+          state_.placed_with(placed).front() == id)
+        own_ends.insert(latest_end(placed));
+    std::optional<StartEstimate> first;
+    Instant from = std::max(now_, *ready);
+    const std::uint64_t free_slots = state_.placings_left(job.id);
+    const std::uint64_t tasks =
+        is_single_gang(*job.description) ? (job.under_way_count == 0 ? 1U : 0U) : job.waiting_count;
+    for (std::uint64_t task = 0; task < tasks; ++task) {
+      if (task >= free_slots) {
+        if (own_ends.empty() || *own_ends.begin() == unlimited) break;
+        from = std::max(from, own_ends.extract(own_ends.begin()).value());
+      }
+      std::optional<StartEstimate> start = book_task(job, asked, from);
+      if (!start) {
+        if (!has_reserved_ && fits_quota(job, now_)) reserve(job, asked);
+        break;
+      }
+      from = start->at;
+      own_ends.insert(end_after(job, from));
+      if (!first) first = std::move(start);
+    }
+    return first;
+  }
+
+ private:
+  static constexpr Instant unlimited{std::numeric_limits<std::int64_t>::max()};
+  // The unit of work is the visit of one booking.
+  static constexpr std::size_t max_work = 1'000'000;
+  static constexpr std::size_t judge_work = 250;
+
+  struct Booking {
+    const JobRecord* job = nullptr;
+    Instant from;
+    Instant until;
+    Allocation allocation;
+    bool covers(Instant at) const { return from <= at && at < until; }
+  };
+  struct Machine {
+    Room room;
+    PeerView idle;
+    std::vector<Booking> bookings = {};
+  };
+
+  static Instant end_after(const JobRecord& job, Instant start) {
+    const std::optional<Duration>& limit = job.description->spec.time_limit;
+    return limit && *limit < longest_duration && !is_service(*job.description) ? start + *limit
+                                                                               : unlimited;
+  }
+
+  Instant latest_end(const PlacedTasks& placed) const {
+    if (placed.tasks.front().first != placed.tasks.back().last ||
+        state_.count_behind(placed, 1) > 0)
+      return unlimited;
+    return std::max(now_ + seconds(1), end_after(*state_.find_job(placed.job),
+                                                 placed.begun ? placed.begun->at : now_));
+  }
+
+  void add(std::size_t machine, Booking booking) {
+    if (booking.until != unlimited) ends_[booking.until].insert(machine);
+    machines_[machine].bookings.push_back(std::move(booking));
+  }
+
+  bool fits_quota(const JobRecord& job, Instant at) {
+    const std::string_view person = person_of(job);
+    const ResourceAmounts caps = state_.accounts().quota_of(person).caps;
+    if (*job.description->preemptible || caps == Quota{}.caps) return true;
+    ResourceAmounts used;
+    for (const Machine& machine : machines_) {
+      work_ += machine.bookings.size();
+      for (const Booking& each : machine.bookings)
+        if (each.covers(at) && !*each.job->description->preemptible &&
+            person_of(*each.job) == person)
+          used = used + amounts_of(each.allocation);
+    }
+    return fits_caps(caps, used, demand_of(*job.description));
+  }
+
+  /// Returns resources that are free from `at` until the job's time limit.
+  std::optional<Allocation> find_gap(Machine& machine, const JobRecord& job,
+                                     const Requirement& asked, Instant at) {
+    const Instant until = end_after(job, at);
+    const bool preempts = !*job.description->preemptible;
+    const auto overlaps = [&](const Booking& each) {
+      return each.from < until && at < each.until &&
+             !(preempts && *each.job->description->preemptible);
+    };
+    PeerView& view = machine.idle;
+    Allocation peak;
+    // Raises `peak` to the use at that time. Returns false if the job clearly lacks room then.
+    const auto has_room_at = [&](Instant time) {
+      work_ += machine.bookings.size() + 1;
+      int cpus = 0;
+      std::uint64_t bytes = 0;
+      auto cards = std::ssize(view.accelerators);
+      for (const Booking& each : machine.bookings) {
+        if (!each.covers(time) || !overlaps(each)) continue;
+        cpus += each.allocation.cpus;
+        bytes += each.allocation.host_bytes();
+        for (const DeviceClaim& claim : each.allocation.devices)
+          if (claim.device.slice.empty() && !claim.shared_memory_bytes) --cards;
+      }
+      peak.cpus = std::max(peak.cpus, cpus);
+      peak.memory_bytes = std::max(peak.memory_bytes, bytes);
+      return *asked.cpus <= view.host.cpus - cpus && (asked.gpus == 0 || asked.gpus <= cards);
+    };
+    if (!has_room_at(at) || machine.room.refuses(job, at, true)) return std::nullopt;
+    for (const Booking& each : machine.bookings) {
+      if (!overlaps(each)) continue;
+      if (work_ >= max_work || (at < each.from && !has_room_at(each.from))) return std::nullopt;
+      peak.devices.insert(peak.devices.end(), each.allocation.devices.begin(),
+                          each.allocation.devices.end());
+    }
+    work_ += judge_work * (1 + peak.devices.size() / 8);
+    hold(view, job.id, peak);
+    const Fit fit = judge(asked, view, now_);
+    let_go(view, peak);
+    if (!fit.fits()) return std::nullopt;
+    return allocation_of(asked, *fit.placement, view);
+  }
+
+  /// `among`: the only machines to examine; null: all.
+  std::optional<StartEstimate> book_at(const JobRecord& job, const Requirement& asked, Instant at,
+                                       const std::set<std::size_t>* among) {
+    const std::size_t nodes = least_peers(job.description->shape);
+    std::map<PeerId, std::pair<std::size_t, Allocation>> gaps;
+    std::vector<PeerId> peers;
+    work_ += machines_.size() / 4;
+    for (std::size_t i = 0; i < machines_.size() && peers.size() < nodes; ++i) {
+      if (among != nullptr && !among->contains(i)) continue;
+      if (std::optional<Allocation> gap = find_gap(machines_[i], job, asked, at))
+        gaps[peers.emplace_back(machines_[i].room.peer())] = {i, std::move(*gap)};
+    }
+    if (peers.size() < nodes || pick_connected(state_, peers, nodes).size() < nodes)
+      return std::nullopt;
+    StartEstimate start{at};
+    for (auto& [peer, gap] : gaps) {
+      start.peers.push_back(machines_[gap.first].idle.name);
+      add(gap.first, {&job, at, end_after(job, at), std::move(gap.second)});
+    }
+    return start;
+  }
+
+  std::optional<StartEstimate> book_task(const JobRecord& job, const Requirement& asked,
+                                         Instant at) {
+    const std::set<std::size_t>* among = nullptr;
+    while (work_ < max_work) {
+      const bool is_allowed = fits_quota(job, at);
+      if (is_allowed)
+        if (std::optional<StartEstimate> start = book_at(job, asked, at, among)) return start;
+      const auto next = ends_.upper_bound(at);
+      if (next == ends_.end()) break;
+      at = next->first;
+      among = is_allowed && !is_gang(*job.description) ? &next->second : nullptr;
+    }
+    return std::nullopt;
+  }
+
+  /// The first job with an unknown start may hold a reservation on any machine that suits it.
+  void reserve(const JobRecord& job, const Requirement& asked) {
+    for (Machine& machine : machines_) {
+      if ((work_ += judge_work) >= max_work) return;
+      const Fit fit = judge(asked, with_services_only(state_, machine.room), now_);
+      if (!fit.fits() || machine.room.refuses(job, now_, true)) continue;
+      machine.bookings.push_back(
+          {&job, now_, unlimited, allocation_of(asked, *fit.placement, machine.idle)});
+      has_reserved_ = true;
+    }
+  }
+
+  const ClusterState& state_;
+  Instant now_;
+  std::vector<Machine> machines_;
+  std::map<Instant, std::set<std::size_t>> ends_;  ///< the machines on which a booking ends then
+  bool has_reserved_ = false;
+  std::size_t work_ = 0;
+};
+
+}  // namespace
+
+std::map<JobId, StartEstimate> estimate_starts(const ClusterState& state, Instant now,
+                                               std::optional<JobId> last) {
+  constexpr std::size_t max_jobs = 100;
+  const std::vector<JobId> order = queue_order(state, now, max_jobs);
+  if (order.empty() || (last && std::ranges::count(order, *last) == 0)) return {};
+  Timetable timetable(state, now);
+  std::map<JobId, StartEstimate> starts;
+  for (const JobId id : order) {
+    if (!timetable.can_continue()) break;
+    if (auto start = timetable.book_job(*state.find_job(id)); start && now < start->at)
+      starts[id] = std::move(*start);
+    if (id == last) break;
+  }
+  return starts;
+}
+
+}  // namespace gpl

@@ -1,0 +1,25 @@
+"""Estimated starts, and what is stopped for a waiting job."""
+import pytest
+from capabilities import needs
+from cluster import Cluster
+from conftest import eventually
+from fake_gpus import add_gpu_node
+from members import ok
+
+pytestmark = needs("uts_namespace")
+
+
+@pytest.fixture
+def node(gpl, run):
+    with Cluster(gpl, run.base, 0) as cluster:
+        yield add_gpu_node(cluster, 1)
+
+
+def test_each_queued_job_gets_its_own_estimate(node):
+    first, second, third = (node.submit("--gpus", "1", "--time-limit", "1h", "--", "sleep", "600") for _ in range(3))
+    eventually(lambda: node.job(first)["state"] == "running")
+    eventually(lambda: node.job(third)["estimated_start_ms"] - node.job(second)["estimated_start_ms"] == 3_600_000)
+    assert "estimated start: " in ok(node, "explain", third)
+    assert ", in about " in ok(node, "status", third)
+    starts = ok(node, "slurm", "squeue", "--start", "-h", "-o", "%S").split()
+    assert len(set(starts) - {"N/A"}) == 2
