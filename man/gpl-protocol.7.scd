@@ -460,7 +460,7 @@ upload bytes@5)
 *10 ask cluster* ()
 	Response: cluster status.
 
-*11 ask explanation* (job?, requirement, time limit?@3)
+*11 ask explanation* (job?, requirement, time limit?@3, estimates start@5)
 	Asks why a job is waiting, or where a job with _requirement_ would run. Response:
 	explained.
 
@@ -735,7 +735,7 @@ below@5, with earlier@5)
 	the request to the holders, and names in _succeeded_ the tasks whose files are
 	complete. Response: task report.
 
-*71 ask queue* (jobs..., ended within?, details, from)
+*71 ask queue* (jobs..., ended within?, details, from, estimates starts@5)
 	Level 4. Lists the unfinished tasks of _jobs_, and those that ended within the given
 	time. _Jobs_ has at most 100,000 ascending numbers; none stands for all. _From_ is a
 	queue cursor. The peer first applies the leader's whole log, and refuses if that takes
@@ -1711,7 +1711,7 @@ carry no known answers.
 *queue cursor* (job, task)
 
 *queue job* (id, name, user, is own, partition, account, submitted at, eligible at?,
-time limit?, priority, nodes, is array, task limit?, wait, tasks..., details?)
+time limit?, priority, nodes, is array, task limit?, wait, tasks..., details?, start?@5)
 	Waits: resources, priority, held, dependency, start time, task limit, quota.
 
 *queue tasks* (tasks, phase, outcome?, peers..., started at?, ended at?, restarts)
@@ -2146,8 +2146,13 @@ data..., awaits gpus@4)
 *load hold* (cpus, memory, holder, since?, ends by?)
 	A holder of CPUs and memory. Only the few longest-running holders are listed.
 
+*start estimate* (at, peers...)
+	When and where a queued job starts if all jobs use their time limits. Sent only on request.
+
 *explanation* (verdict, headline, peers..., nearest, started tasks@3, reason@3,
-is deadlocked@4)
+is deadlocked@4, blocking job@5, start?@5)
+	_Blocking job_ holds a reservation, or is a parent that holds the GPUs. _Start_ is a start
+	estimate.
 	_Is deadlocked_ marks an awaited nested call that should fail to end a deadlock.
 	Without a job, it marks a requirement that alone exceeds the caller's quota.
 	Verdicts: fits, waiting, never, held, blocked. _Started tasks_ is the number of
@@ -2228,9 +2233,13 @@ is removed@5, is unfinished@5, role@5) _(+)_
 
 *peer offer* (name, host, accelerators..., environments..., problems..., labels...,
 feature level, closed, data..., others?, version@3, retiring keeper?@3, ephemeral?@3,
-awaits gpus@4, is leaving@4, links@4)
+awaits gpus@4, is leaving@4, links@4, path checks...@5)
 	_Feature level_ is the highest level that this peer allows the cluster to reach. With
 	_awaits gpus_, its cards are not known yet, and GPU jobs wait instead of being refused.
+
+*path check* (digest, is missing)
+	Whether the worker lacks a path that a queued job needs. _Digest_ is the 64-bit FNV-1a
+	hash of the job's worker data paths and shared directory, each followed by a zero byte.
 
 *peer links* (closed to..., port, has battery, never votes)
 	The _links_ of an offer. _Closed to_ has up to 256 peers that cannot connect to this one,

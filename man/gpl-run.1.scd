@@ -100,7 +100,8 @@ warning. A default of the project does not.
 	idle only if nobody uses it, and a multi-node job only if all of its nodes are.
 
 	A waiting job counts only if the stop would let it start. It does not count if it is
-	preemptible or over its quota, or lacks only CPUs or memory.
+	preemptible or over its quota, or lacks only CPUs or memory. No job is stopped or
+	preempted for a job whose *--worker-data* does not exist on the machine.
 
 *--grace* _DUR_
 	The time between SIGTERM and SIGKILL at the time limit, in a preemption and in a

@@ -5,6 +5,7 @@ from cluster import Cluster
 from conftest import eventually
 from fake_gpus import add_gpu_node
 from members import ok
+from test_slurm_queries import shell_in
 
 pytestmark = needs("uts_namespace")
 
@@ -21,5 +22,17 @@ def test_each_queued_job_gets_its_own_estimate(node):
     eventually(lambda: node.job(third)["estimated_start_ms"] - node.job(second)["estimated_start_ms"] == 3_600_000)
     assert "estimated start: " in ok(node, "explain", third)
     assert ", in about " in ok(node, "status", third)
-    starts = ok(node, "slurm", "squeue", "--start", "-h", "-o", "%S").split()
+    starts = shell_in(node.place)("squeue --start -h -o %S").split()
     assert len(set(starts) - {"N/A"}) == 2
+
+
+@pytest.mark.parametrize("option", ["--preemptible", "--gpu-idle-limit=1s"])
+def test_a_job_is_stopped_only_once_the_waiter_has_its_data(node, run, option):
+    holder = node.submit("--gpus", "1", option, "--", "sleep", "600")
+    eventually(lambda: node.job(holder)["state"] == "running")
+    data = run.base / "late-data"
+    waiter = node.submit("--gpus", "1", "--worker-data", str(data), "--", "true")
+    eventually(lambda: "no job is stopped for it" in ok(node, "explain", waiter))
+    assert node.job(holder)["state"] == "running" and "stop for" not in ok(node, "explain", holder)
+    data.mkdir()
+    ok(node, "wait", waiter, timeout=120)

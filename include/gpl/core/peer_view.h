@@ -105,6 +105,13 @@ struct PeerLinks {
   friend bool operator==(const PeerLinks&, const PeerLinks&) = default;
 };
 
+/// Whether a worker lacks one of the paths that a queued job needs. See path_checks.h.
+struct PathCheck {
+  std::uint64_t digest = 0;  ///< of the paths
+  bool is_missing = false;
+  friend bool operator==(const PathCheck&, const PathCheck&) = default;
+};
+
 /// What a peer lends the cluster, as it reports it: the part of a PeerView that goes into the log.
 struct PeerOffer {
   std::string name;
@@ -126,6 +133,7 @@ struct PeerOffer {
   Hint<4, bool> awaits_gpus = {};
   Hint<4, bool> is_leaving = {};  ///< other peers should take over its data
   Hint<4, PeerLinks> links = {};
+  Hint<5, std::vector<PathCheck>> path_checks = {};
   friend bool operator==(const PeerOffer&, const PeerOffer&) = default;
 };
 

@@ -9,6 +9,7 @@
 #include "gpl/core/fit.h"
 #include "gpl/core/gpu_idle.h"
 #include "gpl/core/links.h"
+#include "gpl/core/path_checks.h"
 #include "gpl/core/scheduler.h"
 
 namespace gpl {
@@ -120,6 +121,7 @@ class IdleStopPlanner {
 
   std::optional<Option> option_on(Machine& machine, const JobRecord& job) {
     const Requirement asked = asked_in_cluster(job.description->requirement);
+    if (lacks_paths(state_.find_peer(machine.room.peer())->offer, job)) return std::nullopt;
     Option option{&machine};
     const auto fits = [&](const PeerView& view) {
       ++checks_;
@@ -132,7 +134,8 @@ class IdleStopPlanner {
       return true;
     };
     if (fits(machine.view)) return option;
-    if (machine.idle.empty()) return std::nullopt;
+    if (machine.idle.empty() || !may_stop_for(state_, job, machine.room.peer()))
+      return std::nullopt;
     PeerView view = machine.view;
     for (const PlacedTasks* placed : machine.idle) release_in_view(view, placed->allocation);
     // A job that lacks only CPUs or memory does not wait for these GPUs.

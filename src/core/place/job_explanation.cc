@@ -15,6 +15,7 @@
 #include "gpl/core/gpu_idle.h"
 #include "gpl/core/links.h"
 #include "gpl/core/one_of.h"
+#include "gpl/core/path_checks.h"
 #include "gpl/core/requeue.h"
 #include "gpl/core/scheduler.h"
 #include "gpl/core/service.h"
@@ -202,6 +203,17 @@ std::string data_headline(const ClusterState& state, const JobRecord& job, Insta
          lacking + (others.empty() ? "" : ", which leaves " + in_words(others));
 }
 
+std::string format_missing_paths(const ClusterState& state, const JobRecord& job) {
+  std::vector<std::string> names;
+  for (const PeerId id : state.peers())
+    if (const PeerOffer& offer = state.find_peer(id)->offer; lacks_paths(offer, job))
+      names.push_back(offer.name);
+  if (names.empty()) return "";
+  return "; no job is stopped for it on " + some_of(std::move(names)) + ", because its " +
+         (needs_shared_directory(job.description->spec) ? "directory or data" : "--worker-data") +
+         " is missing there";
+}
+
 void explain_waiting(const ClusterState& state, const JobRecord& job,
                      const std::vector<PeerView>& views, Instant now, JobExplanation& result) {
   Explanation& explanation = result.explanation;
@@ -285,6 +297,7 @@ JobExplanation explain_job(const ClusterState& state, JobId id, Instant now) {
     explanation.headline = std::move(port);
   } else {
     explain_waiting(state, *job, views, now, result);
+    explanation.headline += format_missing_paths(state, *job);
     for (const ServiceUse& use : *job->description->services)
       for (const JobRecord* service : active_versions(state, use.name))
         explanation.headline +=

@@ -1,5 +1,6 @@
 #include "core/place/preemption.h"
 #include "gpl/core/links.h"
+#include "gpl/core/path_checks.h"
 
 #include <algorithm>
 #include <functional>
@@ -50,6 +51,7 @@ bool PreemptionPlanner::make_room(const JobRecord& job) {
       }
       if (!plan) continue;
       fits_somewhere = true;
+      if (!plan->victims.empty() && !may_stop_for(state_, job, peer_of(*plan))) continue;
       if (!work_.admits(job, room, plan->allocation)) continue;
       candidates.push_back(peer_of(plans.emplace_back(std::move(*plan))));
       if (candidates.size() >= nodes) group = pick_connected(state_, candidates, nodes);

@@ -9,6 +9,7 @@
 #include "gpl/core/environment_builds.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/links.h"
+#include "gpl/core/path_checks.h"
 #include "gpl/core/scheduler.h"
 
 namespace gpl {
@@ -147,7 +148,9 @@ class Timetable {
       peak.memory_bytes = std::max(peak.memory_bytes, bytes);
       return *asked.cpus <= view.host.cpus - cpus && (asked.gpus == 0 || asked.gpus <= cards);
     };
-    if (!has_room_at(at) || machine.room.refuses(job, at, true)) return std::nullopt;
+    if (!has_room_at(at) || machine.room.refuses(job, at, true) ||
+        lacks_paths(state_.find_peer(machine.room.peer())->offer, job))
+      return std::nullopt;
     for (const Booking& each : machine.bookings) {
       if (!overlaps(each)) continue;
       if (work_ >= max_work || (at < each.from && !has_room_at(each.from))) return std::nullopt;

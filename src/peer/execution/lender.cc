@@ -193,6 +193,8 @@ void Lender::look() {
                           : "disk space is available again in " + deps_.local.state_folder);
   }
   look_at_environments();
+  if (const ClusterState* state = deps_.replicated.known_state())
+    paths_.poll(*state, deps_.local.identity.peer, isolation_.has_value());
   if (isolation_) isolation_->look();
   if (!probed_) compose();
   if (probed_ && offered_ && !(offer_now() == *offered_)) tell();
@@ -215,6 +217,7 @@ PeerOffer Lender::offer_now() const {
   *offer.ephemeral = ephemeral_;
   offer.data = deps_.data.latest();
   offer.links = deps_.links;
+  offer.path_checks = paths_.results();
   offer.others = deps_.neighbours.taken(offer.host, probed_->host, deps_.local.loop.now());
   if (disk_full_since_ && offer.closed.empty()) offer.closed = disk_full_word;
   if (isolation_ && offer.closed.empty() && !is_leaving()) offer.closed = isolation_->problem();

@@ -19,6 +19,7 @@
 #include "peer/execution/isolation_watch.h"
 #include "peer/execution/keeper_link.h"
 #include "peer/execution/neighbours.h"
+#include "peer/execution/path_checker.h"
 #include "peer/execution/runtime_checks.h"
 #include "peer/storage/data_sets.h"
 
@@ -98,6 +99,7 @@ class Lender {
   Lending lending_;
   std::function<void()> looked_;
   RuntimeChecks runtimes_{deps_.local.loop, deps_.pool, [this] { compose(); }};
+  PathChecker paths_{deps_.pool, [this] { tell(); }};
   std::optional<PeerOffer> machine_;  ///< without its cards
   std::vector<EnvironmentVariable> job_variables_;
   std::optional<PeerOffer> probed_;
