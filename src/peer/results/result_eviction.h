@@ -1,7 +1,5 @@
 #pragma once
 
-#include <sys/statvfs.h>
-
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -14,30 +12,12 @@
 #include "gpl/core/id.h"
 #include "gpl/core/time.h"
 #include "gpl/posix/loop.h"
+#include "peer/base/disk_space.h"
 #include "peer/base/pool.h"
 #include "peer/results/mirrors.h"
 #include "peer/results/result_store.h"
 
 namespace gpl::peer {
-
-/// The free space of a file system, and the rules for stored results that depend on it.
-struct DiskSpace {
-  std::uint64_t free_bytes = 0;
-  std::uint64_t total_bytes = 0;  ///< 0: unknown, which never counts as short
-
-  static DiskSpace of(const std::string& directory);
-  /// Counts a shortage of inodes as the same share of bytes.
-  static DiskSpace of(const struct statvfs& status);
-
-  /// Expired files are deleted while less than a tenth is free.
-  bool is_short() const { return free_bytes < total_bytes / 10; }
-  /// Fetched files and second copies are deleted while less than a tenth, or 10 GiB if that is
-  /// less, is free.
-  bool is_under_pressure() const;
-  /// A second copy is accepted only if half as much again stays free, so that it is not deleted at
-  /// once.
-  bool has_room_for_copy(std::uint64_t bytes) const;
-};
 
 /// Deletes stored results when the disk fills up: first files that a client has and copies of
 /// output and files, oldest first, then expired files. It never deletes an irreplaceable
