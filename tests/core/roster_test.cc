@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "gpl/core/copies.h"
+#include "gpl/core/likely_jobs.h"
 #include "gpl/core/notification.h"
 #include "gpl/core/worker_role.h"
 #include "scheduler_scene.h"
@@ -114,6 +115,21 @@ TEST_CASE_FIXTURE(RosterScene, "a worker reports only on itself and stores no co
            command::SetEpoch{}, command::ChangeRoster{}, command::RecordAction{}, command::Wake{},
            command::Copied{}})
     CHECK_FALSE(allows(command));
+}
+
+TEST_CASE_FIXTURE(RosterScene, "a worker expects no job that is not assigned to it") {
+  const PeerId worker{2};
+  join('w', "lab2", MemberRole::worker, worker);
+  const Allocation gpu{1, 0, {{{AcceleratorKind::cuda, 0, ""}, std::nullopt}}, ""};
+  for (const PeerId peer : {PeerId{1}, worker}) {
+    PeerRecord record = *state.find_peer(peer);
+    record.offer.accelerators = machine(1, {24}).accelerators;
+    apply(command::PeerUp{peer, "rebooted", record.life, record.offer, now()});
+    apply(command::Submit{{8, peer.value}, {}, for_cards(1), {{{}, peer, gpu}}, now()});
+    apply(command::Submit{{9, peer.value}, {}, for_cards(1), {}, now()});
+  }
+  CHECK(likely_next_jobs(state, PeerId{1}, now()).size() == 1);
+  CHECK(likely_next_jobs(state, worker, now()).empty());
 }
 
 TEST_CASE_FIXTURE(RosterScene, "a worker cannot add a tree to its job's checkpoints at level 4") {
