@@ -96,6 +96,11 @@ line and the closest known key. For size limits, see LIMITS in *gpl*(1).
 	Whether a full disk may cost the last copy of an ended job's inputs. The job can then be
 	rerun only with your current files. See *gpl-data*(1). Default: *false*.
 
+*prefetch* = *true*|*false*
+	Whether this worker fetches the files and environments of the GPU jobs that it will
+	probably run next, while its GPUs are busy. A machine with the role worker fetches only for
+	jobs that are assigned to it. Default: *true*.
+
 *max_cache_size* = "_SIZE_"
 	The size to which the job caches of all owners together are reduced every hour. See
 	*gpl-data*(1). Default: a tenth of the disk, but at least 20 GiB.

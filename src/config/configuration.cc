@@ -227,6 +227,7 @@ Result<Configuration> read_configuration(const std::filesystem::path& path) {
   configuration.hide_other_gpus = table.boolean("hide_other_gpus");
   configuration.isolate_jobs = table.boolean("isolate_jobs");
   configuration.votes = table.boolean("vote").value_or(true);
+  configuration.prefetch = table.boolean("prefetch").value_or(true);
   configuration.evict_inputs = table.boolean("evict_inputs").value_or(false);
   read_job_limits(table, configuration);
   read_sampling(table, configuration);

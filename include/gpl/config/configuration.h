@@ -71,6 +71,7 @@ struct Configuration {
   /// Each owner's jobs run under a separate account. If unset, the system worker isolates them.
   std::optional<bool> isolate_jobs;
   bool sample_gpus = true;
+  bool prefetch = true;                   ///< the files of queued GPU jobs
   Duration gpu_idle_after = seconds(60);  ///< a held GPU that is unused for this long is flagged
   BusyGpus busy_gpus = BusyGpus::automatic;
   /// The runtimes that --image may use, the preferred one first.

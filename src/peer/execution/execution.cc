@@ -211,6 +211,13 @@ Execution::Execution(const LocalPeer& local, Cluster& cluster, Storage& storage,
                         [this](const Fence& attempt, Outcome outcome, bool everywhere) {
                           assignments_.failed(attempt, std::move(outcome), everywhere);
                         }}),
+      prefetcher_({.local = local,
+                   .replicated = cluster.replicated(),
+                   .storage = storage,
+                   .inputs = inputs_,
+                   .pythons = pythons_,
+                   .allows_overlays = options.configuration.overlay},
+                  cluster.events(), options.configuration.prefetch),
       adoptions_({.local = local,
                   .replicated = cluster.replicated(),
                   .disk = storage.disk(),

@@ -30,6 +30,7 @@
 #include "peer/execution/output/output_feed.h"
 #include "peer/execution/output/output_sources.h"
 #include "peer/execution/placer.h"
+#include "peer/execution/preparation/prefetcher.h"
 #include "peer/execution/preparation/preparation.h"
 #include "peer/execution/services/job_ports.h"
 #include "peer/execution/services/service_addresses.h"
@@ -120,6 +121,7 @@ class Execution {
   AttemptStarts attempt_starts_;
   JobValues values_;
   Preparation preparation_;
+  Prefetcher prefetcher_;
   Adoptions adoptions_;
   Handover handover_;
   EndedAttempts ended_;

@@ -190,6 +190,8 @@ void InputFetch::select() {
       [this](Result<Plan> planned) {
         if (!planned.ok()) return finish(planned.error());
         plan_ = std::move(planned).value();
+        if (deps_.prefetch_pin && !deps_.pulls.has_spare_room(plan_.lacking_bytes))
+          return finish(Error{Code::io, "the disk has no space to spare"});
         if (plan_.lacking_bytes > 0)
           if (std::optional<Error> full = deps_.disk.lacks_room(plan_.lacking_bytes))
             return finish(std::move(*full));
@@ -227,8 +229,11 @@ void InputFetch::pull_next() {
   if (plan_.shared.empty()) return download_next();
   const SharedTree next = std::move(plan_.shared.back());
   plan_.shared.pop_back();
-  deps_.pulls.bring(next.tree, next.holder, pin_,
-                    ticket_.guard([this](const Status&) { pull_next(); }),
+  const auto pulled = [this](const Status& status) {
+    // A download would not yield to other transfers.
+    status.ok() || !deps_.prefetch_pin ? pull_next() : finish(status.error());
+  };
+  deps_.pulls.bring(next.tree, next.holder, pin_, ticket_.guard(pulled),
                     next.holder == deps_.local.identity.peer, {.is_output = true});
 }
 

@@ -46,6 +46,8 @@ class InputFetch {
     TreePins& tree_pins;
     ResultSearch::Dependencies search;
     ResultDownload::Dependencies download;
+    /// Set only for a prefetch: the TreePulls::background_pin that keeps its trees.
+    std::optional<std::uint64_t> prefetch_pin = {};
   };
   struct Fetched {
     std::vector<SelectedInput> inputs;
@@ -96,7 +98,8 @@ class InputFetch {
   std::shared_ptr<const JobDescription> job_;
   std::deque<JobInput> inputs_;
   Done done_;
-  std::uint64_t pin_ = deps_.tree_pins.next_client();
+  std::uint64_t pin_ =
+      deps_.prefetch_pin ? deps_.pulls.background_pin() : deps_.tree_pins.next_client();
   Fetched fetched_;
   std::deque<InputLayer> unlisted_;
   std::vector<ListedLayer> listed_;

@@ -29,6 +29,7 @@ InputResolution::InputResolution(Dependencies deps, const JobRecord& job, InputT
   std::vector<ContentId> trees = {base_};
   if (is_inherited_ && job_->tree != base_) trees.push_back(job_->tree);
   std::erase(trees, ContentId());
+  if (deps_.prefetch_pin) trees.clear();  // the prefetch has them, and pins nothing for the job
   base_pin_ = deps_.trees.bring(job, trees, again, ticket_.guard([this](const Status& brought) {
     brought.ok() ? fetch() : finish(brought.error());
   }));
@@ -77,10 +78,12 @@ void InputResolution::store_tree(const InputFetch::Fetched& fetched) {
       ticket_, compose,
       [this, remark = fetched.remark, intake = fetched.intake](const Result<ContentId>& tree) {
         if (!tree.ok()) return finish(tree.error());
-        deps_.pins.pin(
-            id_, tree.value(), ticket_.guard([this, tree, remark, intake](const Status& pinned) {
-              pinned.ok() ? finish(Resolved{tree.value(), remark}) : finish(pinned.error());
-            }));
+        const auto done = ticket_.guard([this, tree, remark, intake](const Status& pinned) {
+          pinned.ok() ? finish(Resolved{tree.value(), remark}) : finish(pinned.error());
+        });
+        if (deps_.prefetch_pin)
+          return deps_.pulls.bring(tree.value(), std::nullopt, *deps_.prefetch_pin, done, true);
+        deps_.pins.pin(id_, tree.value(), done);
       },
       Pool::Length::lengthy);
 }

@@ -38,6 +38,15 @@ class JobInputs {
                                            const ContentId& base, Done done) {
     return std::make_unique<AttemptTree>(deps_, task_files_, job, attempt, base, std::move(done));
   }
+  /// Starts a separate resolution, so that no attempt sees its errors or its listing. Requires
+  /// `base` and the job's own tree to be stored. Only the background pin `pin` keeps the result.
+  std::unique_ptr<InputResolution> prefetch(const JobRecord& job, const ContentId& base,
+                                            std::uint64_t pin, Done done) {
+    InputResolution::Dependencies deps = deps_;
+    deps.prefetch_pin = pin;
+    return std::make_unique<InputResolution>(deps, job, InputTarget::directory, base, false,
+                                             std::move(done));
+  }
   /// Cancels the work for the job. Its callbacks are not called.
   void cancel(JobId job);
 

@@ -173,14 +173,16 @@ void JobPythons::bring(JobId id, bool again) {
   search.pin = deps_.trees.bring(
       *job, {tree}, again,
       search.ticket.guard([this, id, tree, description = job->description](const Status& brought) {
-        brought.ok() ? unpack(id, *description->requirement.python, tree)
-                     : tell(id, brought.error());
+        if (!brought.ok()) return tell(id, brought.error());
+        unpack(searches_.at(id).ticket, *description->requirement.python, tree,
+               [this, id](const Result<Found>& found) { tell(id, found); });
       }));
 }
 
-void JobPythons::unpack(JobId job, const JobPython& python, const ContentId& tree) {
+void JobPythons::unpack(const Ticket& ticket, const JobPython& python, const ContentId& tree,
+                        const Told& told) {
   const std::optional<PeerOffer>& here = deps_.lender.probed();
-  if (!here) return tell(job, Error{Code::busy, "this machine has not been probed yet"});
+  if (!here) return told(Error{Code::busy, "this machine has not been probed yet"});
   const PythonEnvironment* base = interpreter_for(python, here->environments);
   std::string remark;
   if (!python.has_interpreter && base != nullptr && *base->lacks_headers &&
@@ -189,7 +191,7 @@ void JobPythons::unpack(JobId job, const JobPython& python, const ContentId& tre
              ", because its Python " + minor_of(base->python_version) +
              " has no Python.h. On Debian and Ubuntu, install python3-dev there\n";
   deps_.pool.ask(
-      searches_.at(job).ticket,
+      ticket,
       [python, tree, base = base != nullptr ? base->python : "", ends = ends_,
        &unpacked = deps_.unpacked]() -> Result<std::string> {
         std::error_code gone;
@@ -205,8 +207,8 @@ void JobPythons::unpack(JobId job, const JobPython& python, const ContentId& tre
         if (root.ok()) ::chmod(root.value().c_str(), 0500);
         return root;
       },
-      [this, job, remark](const Result<std::string>& root) {
-        tell(job, root.ok() ? Result<Found>(Found{root.value(), remark, true}) : root.error());
+      [told, remark](const Result<std::string>& root) {
+        told(root.ok() ? Result<Found>(Found{root.value(), remark, true}) : root.error());
       },
       Pool::Length::lengthy);
 }

@@ -48,6 +48,9 @@ class JobPythons {
   /// Requires an order with a Python. The tasks of a job share the work, and are told in order,
   /// from the loop. `again`: as of JobTrees::bring.
   void find(const AttemptOrder& order, bool again, Told told);
+  /// Requires that the tree is stored. Code::busy: it is being unpacked already.
+  void unpack(const Ticket& ticket, const JobPython& python, const ContentId& tree,
+              const Told& told);
   /// Requires that the tree is stored. Callbacks run in the order of the calls.
   void unpack_tools(const ToolEnvironment& tools, const ContentId& tree, Told told);
 
@@ -85,7 +88,6 @@ class JobPythons {
   };
   void start_reading(const std::string& folder);
   void bring(JobId job, bool again);
-  void unpack(JobId job, const JobPython& python, const ContentId& tree);
   void tell(JobId job, const Result<Found>& found);
 
   Dependencies deps_;

@@ -32,6 +32,7 @@ void InputEviction::make_room(std::uint64_t bytes, std::function<void()> done) {
   waiters_.push_back(std::move(done));
   if (waiters_.size() > 1) return;
   has_kept_inputs_ = false;
+  starting.publish();
   deps_.data.collect(DataSets::Need::room,
                      ticket_.guard([this] { has_room() ? finish() : evict_caches(); }));
 }

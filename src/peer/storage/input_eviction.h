@@ -44,6 +44,9 @@ class InputEviction {
   /// later, in the order of the calls, whether or not that has succeeded.
   void make_room(std::uint64_t bytes, std::function<void()> done);
 
+  /// Whatever a subscriber unpins is removed first.
+  Event<> starting;
+
  private:
   bool has_room() const;
   std::uint64_t needed_bytes() const;

@@ -331,6 +331,27 @@ void Staging::prepare(const Fence& fence, ContentId tree, Prepared done, Overlay
       Pool::Length::lengthy);
 }
 
+void Staging::unpack_ahead(const Ticket& ticket, ContentId tree, Overlay overlay, std::string whole,
+                           std::string directory, std::function<void()> done) {
+  pool_.submit(
+      ticket,
+      [tree = std::move(tree), overlay, whole = std::move(whole), directory = std::move(directory),
+       wanted = ticket.watch(), &unpacked = unpacked_, listings = listings_, layered = layered_] {
+        const Result<artifact::Digest> id = digest_of_tree(tree);
+        if (!id.ok() || unpacked.find(id.value(), directory)) return;
+        const auto listing = listing_of(*listings, tree);
+        if (!listing || !is_worth_unpacking(listing->manifest) ||
+            choose_overlay(*listings, tree, overlay, whole) != Overlay::gladly)
+          return;
+        const auto placed = std::make_shared<artifact::Manifest>(listing->manifest);
+        artifact::place_entries(placed->entries, directory);
+        if (layered->on_similar({id.value(), directory}, *placed, std::nullopt)) return;
+        (void)unpacked.unpack(
+            id.value(), placed, std::nullopt, [&] { return wanted.expired(); }, directory);
+      },
+      std::move(done), Pool::Length::lengthy);
+}
+
 bool Staging::made_nothing(const Fence& fence, const std::string& directory) const {
   const std::string folder = AttemptFolder::path_of(attempts_folder_, fence);
   if (::access((folder + "/files").c_str(), F_OK) == 0 || errno != ENOENT) return false;

@@ -7,6 +7,7 @@
 
 #include "gpl/posix/file.h"
 #include "gpl/probe/machine.h"
+#include "peer/base/disk_space.h"
 
 namespace gpl::peer {
 
@@ -32,18 +33,21 @@ Storage::Storage(const LocalPeer& local, Cluster& cluster, const auth::KeyPair& 
       secrets_(local.state_folder, own),
       uploads_(pool_, local.state_folder),
       bulk_(local.loop, cluster.connector()),
-      pulls_({.loop = local.loop,
-              .pool = pool_,
-              .store = store_,
-              .pins = pins_,
-              .far = bulk_,
-              .others = [this](const ContentId& tree) { return trees_.likely_holders(tree); },
-              .name = local.identity.name,
-              .lacks_room = [this](std::uint64_t bytes) { return disk_.lacks_room(bytes); },
-              .needs_proof =
-                  [this](PeerId peer, const ContentId& tree) {
-                    return trees_.needs_proof(peer, tree);
-                  }}),
+      pulls_(
+          {.loop = local.loop,
+           .pool = pool_,
+           .store = store_,
+           .pins = pins_,
+           .far = bulk_,
+           .others = [this](const ContentId& tree) { return trees_.likely_holders(tree); },
+           .name = local.identity.name,
+           .lacks_room = [this](std::uint64_t bytes) { return disk_.lacks_room(bytes); },
+           .needs_proof = [this](PeerId peer,
+                                 const ContentId& tree) { return trees_.needs_proof(peer, tree); },
+           .has_spare_room =
+               [&local](std::uint64_t bytes) {
+                 return DiskSpace::of(local.state_folder).has_room_for_copy(bytes);
+               }}),
       trees_({.local = local,
               .pool = pool_,
               .disk = disk_,

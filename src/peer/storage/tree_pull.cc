@@ -15,6 +15,8 @@ constexpr char part_coming = '>';
 constexpr char part_there = '+';
 constexpr Duration ask_fellows_every = milliseconds(50);
 constexpr std::size_t most_sources = 16;
+/// To each source. An urgent request may have to wait behind them.
+constexpr std::size_t max_background_requests = 2;
 constexpr std::uint64_t min_pull_commit_bytes = std::uint64_t{4} << 20U;
 constexpr std::uint64_t max_pull_commit_bytes = std::uint64_t{256} << 20U;
 constexpr Duration pull_commit_interval = seconds(1);
@@ -188,6 +190,8 @@ void TreePull::planned(PullPlan parts) {
   }
   if (transfer_.all_bytes == 0) return end(success());
   if (!searches_) return give_up();
+  if (pace_ != Pace::full && site_.has_spare_room && !site_.has_spare_room(transfer_.all_bytes))
+    return end(Error{Code::io, "the disk has no space to spare"});
   if (site_.lacks_room)
     if (auto full = site_.lacks_room(transfer_.all_bytes)) return end(std::move(*full));
   if (holder_) {
@@ -232,6 +236,10 @@ void TreePull::look() {
   }
   scheduler_.fill();
   commit_if_due();
+  if (pace_ == Pace::paused) {
+    give_up_at_ = now + limits_.look;
+    return;
+  }
   if (output_holder_ && !sources_[*output_holder_].has.whole && !is_under_way()) return give_up();
   if (!is_under_way() && !is_asking && now >= give_up_at_) return give_up();
   // Of what one holder sends in a moment nobody else need hear.
@@ -274,8 +282,9 @@ bool TreePull::has_fellows() const {
 /// Each source gets one request. It gets more only while no other peer fetches the tree, because
 /// that one would wait longer for it.
 std::optional<transfer::BundleOrder> TreePull::next_order() {
-  const std::size_t most_each =
-      has_fellows() || transfer_.here_bytes == 0 ? 1 : limits_.outstanding;
+  if (pace_ == Pace::paused) return std::nullopt;
+  const std::size_t window = pace_ == Pace::full ? limits_.outstanding : max_background_requests;
+  const std::size_t most_each = has_fellows() || transfer_.here_bytes == 0 ? 1 : window;
   for (std::size_t each = 1; each <= most_each; ++each)
     for (const bool whole : {true, false})
       for (auto& [peer, source] : sources_) {

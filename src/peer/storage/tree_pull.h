@@ -49,6 +49,8 @@ struct PullSite {
   /// Whether the peer must show the manifest before it is asked for chunks. Such a request names
   /// their hashes, which are enough to fetch them. Unset: no peer must.
   std::function<bool(PeerId peer, const ContentId& tree)> needs_proof = {};
+  /// Whether a background pull may take so many bytes.
+  std::function<bool(std::uint64_t bytes)> has_spare_room = {};
 };
 
 /// One pinned tree on its way to this peer's store: its manifest, then the parts (wire::PartsAre)
@@ -68,6 +70,10 @@ class TreePull {
   /// Other peers are asked, `first` before all; without this it only looks whether the tree is
   /// here.
   void search(std::optional<PeerId> first, const PullOrigin& origin = {});
+  /// A background pull keeps few requests open and needs spare room. A paused one is a background
+  /// pull that requests no further chunks.
+  enum class Pace { full, background, paused };
+  void set_pace(Pace pace) { pace_ = pace; }
   bool searches() const { return searches_; }
   /// As in wire::PartsAre.
   const std::string& marks() const { return marks_; }
@@ -119,6 +125,7 @@ class TreePull {
   Prng chance_;
   ContentId known_as_ = ContentId(id_.bytes());  ///< the tree that other peers are asked about
   std::optional<PeerId> output_holder_;
+  Pace pace_ = Pace::full;
   bool searches_ = false;
   bool asks_others_ = false;  ///< for the manifest, when `holders_` are through
   std::deque<PeerId> holders_;

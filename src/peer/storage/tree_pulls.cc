@@ -26,6 +26,23 @@ void TreePulls::bring(const ContentId& tree, std::optional<PeerId> from, std::ui
     awaited.pull = std::make_unique<TreePull>(
         site_, limits_, *id, [this, tree](Status how) { ended(tree, std::move(how)); });
   if (!only_here) awaited.pull->search(from, origin);
+  set_paces();
+}
+
+bool TreePulls::is_urgent(const Awaited& awaited) const {
+  return std::ranges::any_of(awaited.waiters,
+                             [&](const Waiter& each) { return !background_.contains(each.pin); });
+}
+
+void TreePulls::set_paces() {
+  if (background_.empty()) return;
+  using Pace = TreePull::Pace;
+  const bool yields = std::ranges::any_of(pulls_, [&](const auto& each) {
+    return each.second.pull->searches() && is_urgent(each.second);
+  });
+  const Pace low = yields ? Pace::paused : Pace::background;
+  for (const auto& [tree, awaited] : pulls_)
+    awaited.pull->set_pace(is_urgent(awaited) ? Pace::full : low);
 }
 
 void TreePulls::bring_all(std::vector<ContentId> trees, std::optional<PeerId> from,
@@ -44,6 +61,7 @@ void TreePulls::bring_all(std::vector<ContentId> trees, std::optional<PeerId> fr
 /// Those who ask for the tree from now on ask anew.
 void TreePulls::ended(const ContentId& tree, Status how) {
   std::vector<Waiter> waiters = std::move(pulls_.extract(tree).mapped().waiters);
+  set_paces();
   // The pins of all of them are set by then.
   site_.pins.then(ticket_.guard([this, waiters = std::move(waiters), tree, how = std::move(how)] {
     for (const Waiter& waiter : waiters) {
@@ -58,6 +76,7 @@ void TreePulls::ended(const ContentId& tree, Status how) {
 }
 
 void TreePulls::release(std::uint64_t pin) {
+  background_.erase(pin);
   const auto trees = pinned_.extract(pin);
   if (trees.empty()) return;
   for (const ContentId& tree : trees.mapped()) {
@@ -67,6 +86,7 @@ void TreePulls::release(std::uint64_t pin) {
     }
     site_.pins.unpin(client_pin(pin, tree));
   }
+  set_paces();
 }
 
 std::optional<std::string> TreePulls::marks_of(const ContentId& tree) const {

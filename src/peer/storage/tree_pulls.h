@@ -25,6 +25,10 @@ class TreePulls {
   /// What was asked for with this pin need not be kept any more, and what is still being brought
   /// for it alone is given up, and not told.
   void release(std::uint64_t pin);
+  /// Returns a new pin whose pulls pause while any other pull runs. Such a pull continues at full
+  /// pace once an ordinary pin waits for the same tree. The pin must be released.
+  std::uint64_t background_pin() { return *background_.insert(site_.pins.next_client()).first; }
+  bool has_spare_room(std::uint64_t bytes) const { return site_.has_spare_room(bytes); }
 
   /// The same for several, one after the other; told at once of none.
   void bring_all(std::vector<ContentId> trees, std::optional<PeerId> from, std::uint64_t pin,
@@ -48,11 +52,14 @@ class TreePulls {
     std::vector<Waiter> waiters;
   };
   void ended(const ContentId& tree, Status how);
+  bool is_urgent(const Awaited& awaited) const;
+  void set_paces();
 
   PullSite site_;
   PullLimits limits_;
   std::map<ContentId, Awaited> pulls_;
   std::map<std::uint64_t, std::set<ContentId>> pinned_;  ///< by whom
+  std::set<std::uint64_t> background_;
   std::vector<std::pair<wire::Transfer, Moment>> served_;
   Ticket ticket_;
 };

@@ -1,0 +1,36 @@
+"""The files of queued GPU jobs arrive while the GPU is busy."""
+import os
+
+import pytest
+from cluster import Cluster
+from conftest import eventually
+from fake_gpus import add_gpu_node
+from members import ok
+
+SIZE = 9 << 20  # large enough to be unpacked
+
+
+@pytest.fixture
+def busy(gpl, run):
+    """The submitter's peer, a worker, and the job that holds the worker's only GPU."""
+    with Cluster(gpl, run.base, 0) as cluster:
+        home, worker = cluster.add(), add_gpu_node(cluster, 1)
+        cluster.settle()
+        holder = home.submit("--gpus", "1", "--", "sleep", "600")
+        eventually(lambda: home.runs(holder))
+        yield home, worker, holder
+
+
+def test_data_and_another_jobs_output_are_unpacked_while_the_job_is_queued(busy, run):
+    home, worker, holder = busy
+    (run.base / "sent").write_bytes(os.urandom(SIZE))
+    producer = home.submit("--on", home.name, "--", "sh", "-c", f"head -c {SIZE} /dev/urandom > made")
+    ok(home, "wait", producer)
+    jobs = []
+    for data, name in ((run.base / "sent", "sent"), (f"{producer}:made", "made")):
+        jobs.append(home.submit("--gpus", "1", "--data", data, "--", "test", "-s", name))
+        eventually(lambda: f"prefetched job {jobs[-1]}" in worker.log.read_text())
+        assert [path.stat().st_size for path in (worker.state() / "unpacked").rglob(name)] == [SIZE]
+    ok(home, "cancel", holder)
+    for job in jobs:
+        ok(home, "wait", job)
