@@ -603,6 +603,9 @@ below@5, with earlier@5)
 
 *37 ask transfers* (trees...)
 	Asks which peers are fetching these trees from the receiver. Response: transfers.
+	A single empty ID asks whether the receiver itself is fetching files, other than by a
+	prefetch. One blank row means yes. A machine with the role worker may send only this form,
+	and only while it runs a node of a gang.
 
 *38 ask data* (action, tree, with usage@4, all unused@4)
 	Acts on the data sets of all reachable peers. Actions: list, remove, pin, unpin.
@@ -1974,7 +1977,7 @@ caches bytes)
 	Zeros pad its integer part to _width_ digits.
 
 *gang* (nodes, launcher, more nodes, ranks per node, start timeout, own?, has newer
-launcher@3, detects newer launchers@3)
+launcher@3, detects newer launchers@3, extends start timeout@5)
 
 *launcher* (runs, args..., env..., rank variable)
 	Runs: each rank, each node, first node.

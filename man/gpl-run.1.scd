@@ -299,7 +299,8 @@ These options need a cluster. See *gpl-launcher*(5).
 	detected from _COMMAND_.
 
 *--start-timeout* _DUR_
-	Fail if the assigned machines are not all ready within _DUR_. Default: 5m. The job counts
+	Fail if the assigned machines are not all ready within _DUR_. The default is 5m, and starts
+	again while a machine is receiving its files. An explicit _DUR_ is not extended. The job counts
 	as running meanwhile. After a tenth of _DUR_, and at most 30 seconds, it names the machines
 	that have not connected, unless _DUR_ is less than 10 seconds.
 

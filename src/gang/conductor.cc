@@ -42,6 +42,11 @@ Conductor::Conductor(posix::Loop& loop, const wire::GangPlan& plan, Links& links
   });
 }
 
+void Conductor::extend_start() {
+  if (is_decided_ || round_ > 0) return;
+  deadline_ = loop_.after(plan_.gang.start_timeout, [this] { give_up(timeout_message()); });
+}
+
 void Conductor::tell_all(const wire::GangWord& word) {
   for (std::uint32_t node = 0; node < plan_.peers.size(); ++node)
     links_.send({word, node, 0, round_});

@@ -17,6 +17,8 @@ class Conductor {
   void lose(std::uint32_t node);
   /// The gang is being ended from outside: what fails from now on has not failed first.
   void interrupt();
+  /// Restarts the start timeout, unless all nodes have connected.
+  void extend_start();
   bool are_all_idle() const { return idle_.size() == plan_.peers.size(); }
   /// For a person; "": there is nothing to say.
   std::string last_word() const;

@@ -56,9 +56,9 @@ class Node {
                            }})) {}
 
   Result<int> live() {
-    const Result<posix::Signals> signals =
-        posix::Signals::create(loop_, {SIGCHLD, SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2},
-                               [this](int number) { catch_signal(number); });
+    const Result<posix::Signals> signals = posix::Signals::create(
+        loop_, {SIGCHLD, SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGURG},
+        [this](int number) { catch_signal(number); });
     if (!signals.ok()) return signals.error();
     if (::mkdtemp(folder_.data()) == nullptr) return posix::io_error("cannot create " + folder_);
     const Result<net::Listener> door = net::Listener::listen_unix(
@@ -69,8 +69,7 @@ class Node {
     host_name_ = extension_->offered_host_name();
     if (plan_.node == 0) conductor_.emplace(loop_, plan_, links_);
     if (Status opened = links_.open(); !opened.ok()) return opened.error();
-    const posix::Timer deadline =
-        loop_.after(plan_.gang.start_timeout, [this] { miss_first_node(); });
+    restart_start_timeout();
     loop_.run();
     see_the_rest_out();
     if (conductor_ && work_ && status_ == 0) warn_of_separate_copies();
@@ -131,6 +130,11 @@ class Node {
       loop_.run_one(milliseconds(20));
       std::erase_if(children_, [](const auto& each) { return each.second.is_gone(); });
     }
+  }
+
+  void restart_start_timeout() {
+    start_deadline_ = loop_.after(plan_.gang.start_timeout, [this] { miss_first_node(); });
+    if (conductor_) conductor_->extend_start();
   }
 
   void miss_first_node() {
@@ -345,6 +349,8 @@ class Node {
         for (auto& [call, child] : children_) child.reaped(pid, status);
       }
       std::erase_if(children_, [](const auto& each) { return each.second.is_gone(); });
+    } else if (number == SIGURG) {  // from peer::GangStarts
+      restart_start_timeout();
     } else if (number == SIGTERM) {  // the guard's, to every process
       conductor_ ? conductor_->interrupt() : report(Stop{});
       is_alone_ = true;
@@ -490,6 +496,7 @@ class Node {
   Moment kill_at_;
   bool is_alone_ = false;  ///< it waits for no other node
   posix::Timer timer_;
+  posix::Timer start_deadline_;
   posix::Timer lightning_advice_;
   std::optional<ProcessWatch> world_watch_;
 };

@@ -93,6 +93,7 @@ Status read_gang(const cli::ParsedOptions& options, JobDescription& job, std::st
   gang.ranks_per_node = count_in(options.last("ranks-per-node"));
   if (options.has("ranks-per-node") && gang.ranks_per_node == 0)
     return refused("ranks-per-node", in_quotes(options.last("ranks-per-node")) + no_count);
+  gang.extends_start_timeout = !options.has("start-timeout");
   if (options.has("start-timeout")) {
     const Result<Duration> timeout = parse_duration(options.last("start-timeout"));
     if (!timeout.ok()) return refused("start-timeout", timeout.error().message);

@@ -75,6 +75,8 @@ struct Gang {
   Since<3, bool> has_newer_launcher = {};
   /// The nodes also detect those launchers in the command. They must all agree on that.
   Hint<3, bool> detects_newer_launchers = {};
+  /// `start_timeout` is the default, and starts again while a node is receiving files.
+  Hint<5, bool> extends_start_timeout = {};
   friend bool operator==(const Gang&, const Gang&) = default;
 };
 static_assert(Gang::most_of_any == node_ids_per_task);

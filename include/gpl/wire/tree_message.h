@@ -80,6 +80,7 @@ struct AskParts {
   ContentId tree;
 };
 /// Who fetches these trees from the asked peer just now. Answered with Transfers.
+/// A single empty ID asks whether that peer itself is receiving files: one blank row means yes.
 struct AskTransfers {
   std::vector<ContentId> trees;
 };

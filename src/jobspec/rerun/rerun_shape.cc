@@ -210,7 +210,9 @@ Status merge_shape(JobRequest& request, const JobDescription& old,
     gang.nodes = given.nodes;
     gang.more_nodes = given.more_nodes;
     gang.ranks_per_node = (changes.has("ranks-per-node") ? given : *before).ranks_per_node;
-    gang.start_timeout = (changes.has("start-timeout") ? given : *before).start_timeout;
+    const Gang& timed = changes.has("start-timeout") ? given : *before;
+    gang.start_timeout = timed.start_timeout;
+    gang.extends_start_timeout = timed.extends_start_timeout;
     set_gang(job.shape, std::move(gang));
   }
   if (auto* service = std::get_if<Service>(&job.shape);

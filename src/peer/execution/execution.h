@@ -30,6 +30,7 @@
 #include "peer/execution/output/output_feed.h"
 #include "peer/execution/output/output_sources.h"
 #include "peer/execution/placer.h"
+#include "peer/execution/preparation/gang_starts.h"
 #include "peer/execution/preparation/prefetcher.h"
 #include "peer/execution/preparation/preparation.h"
 #include "peer/execution/services/job_ports.h"
@@ -122,6 +123,7 @@ class Execution {
   JobValues values_;
   Preparation preparation_;
   Prefetcher prefetcher_;
+  GangStarts gang_starts_;
   Adoptions adoptions_;
   Handover handover_;
   EndedAttempts ended_;

@@ -74,6 +74,8 @@ class TreePull {
   /// pull that requests no further chunks.
   enum class Pace { full, background, paused };
   void set_pace(Pace pace) { pace_ = pace; }
+  /// It has received a part. A pull that stalls ends by itself: see PullLimits.
+  bool is_progressing() const { return transfer_.here_bytes > 0; }
   bool searches() const { return searches_; }
   /// As in wire::PartsAre.
   const std::string& marks() const { return marks_; }

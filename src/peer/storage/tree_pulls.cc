@@ -106,6 +106,13 @@ void TreePulls::serves(const wire::Transfer& transfer) {
 
 std::vector<wire::Transfer> TreePulls::served(const std::vector<ContentId>& trees) const {
   std::vector<wire::Transfer> found;
+  if (trees == std::vector{ContentId()}) {
+    const auto is_receiving = [&](const auto& each) {
+      return each.second.pull->is_progressing() && is_urgent(each.second);
+    };
+    if (std::ranges::any_of(pulls_, is_receiving)) found.emplace_back();
+    return found;
+  }
   for (const auto& [transfer, at] : served_)
     if (site_.loop.now() - at <= served_lately &&
         std::find(trees.begin(), trees.end(), transfer.tree) != trees.end())

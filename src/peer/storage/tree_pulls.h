@@ -38,7 +38,7 @@ class TreePulls {
 
   /// Another peer fetches from this one.
   void serves(const wire::Transfer& transfer);
-  /// Those of the last seconds.
+  /// Those of the last seconds. See wire::AskTransfers for an empty ID.
   std::vector<wire::Transfer> served(const std::vector<ContentId>& trees) const;
 
  private:
