@@ -48,4 +48,5 @@ TEST_CASE_FIXTURE(BusyGpuScene, "all peers expect a gang and a large array, and 
   CHECK(next_on(test::lab1) == expected);
   CHECK(next_on(test::lab2) == expected);
 }
+
 }  // TEST_SUITE("likely_jobs")

@@ -190,7 +190,8 @@ void TreePull::planned(PullPlan parts) {
   }
   if (transfer_.all_bytes == 0) return end(success());
   if (!searches_) return give_up();
-  if (pace_ != Pace::full && site_.has_spare_room && !site_.has_spare_room(transfer_.all_bytes))
+  if (priority_ != Priority::full && site_.has_spare_room &&
+      !site_.has_spare_room(transfer_.all_bytes))
     return end(Error{Code::io, "the disk has no space to spare"});
   if (site_.lacks_room)
     if (auto full = site_.lacks_room(transfer_.all_bytes)) return end(std::move(*full));
@@ -236,7 +237,7 @@ void TreePull::look() {
   }
   scheduler_.fill();
   commit_if_due();
-  if (pace_ == Pace::paused) {
+  if (priority_ == Priority::paused) {
     give_up_at_ = now + limits_.look;
     return;
   }
@@ -282,8 +283,9 @@ bool TreePull::has_fellows() const {
 /// Each source gets one request. It gets more only while no other peer fetches the tree, because
 /// that one would wait longer for it.
 std::optional<transfer::BundleOrder> TreePull::next_order() {
-  if (pace_ == Pace::paused) return std::nullopt;
-  const std::size_t window = pace_ == Pace::full ? limits_.outstanding : max_background_requests;
+  if (priority_ == Priority::paused) return std::nullopt;
+  const std::size_t window =
+      priority_ == Priority::full ? limits_.outstanding : max_background_requests;
   const std::size_t most_each = has_fellows() || transfer_.here_bytes == 0 ? 1 : window;
   for (std::size_t each = 1; each <= most_each; ++each)
     for (const bool whole : {true, false})

@@ -72,8 +72,8 @@ class TreePull {
   void search(std::optional<PeerId> first, const PullOrigin& origin = {});
   /// A background pull keeps few requests open and needs spare room. A paused one is a background
   /// pull that requests no further chunks.
-  enum class Pace { full, background, paused };
-  void set_pace(Pace pace) { pace_ = pace; }
+  enum class Priority { full, background, paused };
+  void set_priority(Priority priority) { priority_ = priority; }
   /// It has received a part. A pull that stalls ends by itself: see PullLimits.
   bool is_progressing() const { return transfer_.here_bytes > 0; }
   bool searches() const { return searches_; }
@@ -127,7 +127,7 @@ class TreePull {
   Prng chance_;
   ContentId known_as_ = ContentId(id_.bytes());  ///< the tree that other peers are asked about
   std::optional<PeerId> output_holder_;
-  Pace pace_ = Pace::full;
+  Priority priority_ = Priority::full;
   bool searches_ = false;
   bool asks_others_ = false;  ///< for the manifest, when `holders_` are through
   std::deque<PeerId> holders_;

@@ -26,7 +26,7 @@ void TreePulls::bring(const ContentId& tree, std::optional<PeerId> from, std::ui
     awaited.pull = std::make_unique<TreePull>(
         site_, limits_, *id, [this, tree](Status how) { ended(tree, std::move(how)); });
   if (!only_here) awaited.pull->search(from, origin);
-  set_paces();
+  set_priorities();
 }
 
 bool TreePulls::is_urgent(const Awaited& awaited) const {
@@ -34,15 +34,15 @@ bool TreePulls::is_urgent(const Awaited& awaited) const {
                              [&](const Waiter& each) { return !background_.contains(each.pin); });
 }
 
-void TreePulls::set_paces() {
+void TreePulls::set_priorities() {
   if (background_.empty()) return;
-  using Pace = TreePull::Pace;
+  using Priority = TreePull::Priority;
   const bool yields = std::ranges::any_of(pulls_, [&](const auto& each) {
     return each.second.pull->searches() && is_urgent(each.second);
   });
-  const Pace low = yields ? Pace::paused : Pace::background;
+  const Priority low = yields ? Priority::paused : Priority::background;
   for (const auto& [tree, awaited] : pulls_)
-    awaited.pull->set_pace(is_urgent(awaited) ? Pace::full : low);
+    awaited.pull->set_priority(is_urgent(awaited) ? Priority::full : low);
 }
 
 void TreePulls::bring_all(std::vector<ContentId> trees, std::optional<PeerId> from,
@@ -61,7 +61,7 @@ void TreePulls::bring_all(std::vector<ContentId> trees, std::optional<PeerId> fr
 /// Those who ask for the tree from now on ask anew.
 void TreePulls::ended(const ContentId& tree, Status how) {
   std::vector<Waiter> waiters = std::move(pulls_.extract(tree).mapped().waiters);
-  set_paces();
+  set_priorities();
   // The pins of all of them are set by then.
   site_.pins.then(ticket_.guard([this, waiters = std::move(waiters), tree, how = std::move(how)] {
     for (const Waiter& waiter : waiters) {
@@ -86,7 +86,7 @@ void TreePulls::release(std::uint64_t pin) {
     }
     site_.pins.unpin(client_pin(pin, tree));
   }
-  set_paces();
+  set_priorities();
 }
 
 std::optional<std::string> TreePulls::marks_of(const ContentId& tree) const {

@@ -26,7 +26,7 @@ class TreePulls {
   /// for it alone is given up, and not told.
   void release(std::uint64_t pin);
   /// Returns a new pin whose pulls pause while any other pull runs. Such a pull continues at full
-  /// pace once an ordinary pin waits for the same tree. The pin must be released.
+  /// priority once an ordinary pin waits for the same tree. The pin must be released.
   std::uint64_t background_pin() { return *background_.insert(site_.pins.next_client()).first; }
   bool has_spare_room(std::uint64_t bytes) const { return site_.has_spare_room(bytes); }
 
@@ -53,7 +53,7 @@ class TreePulls {
   };
   void ended(const ContentId& tree, Status how);
   bool is_urgent(const Awaited& awaited) const;
-  void set_paces();
+  void set_priorities();
 
   PullSite site_;
   PullLimits limits_;
