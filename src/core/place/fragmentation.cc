@@ -58,6 +58,8 @@ void FreeCapacity::add_card(const PeerView& view, const Allocation& allocation,
   };
   for (const DeviceHold& hold : view.holds)
     if (!subtract(hold, hold.shared_memory_bytes)) return;
+  for (const DeviceHold& hold : *device.foreign_holds)
+    if (!subtract(hold, hold.shared_memory_bytes)) return;
   for (const DeviceClaim& claim : allocation.devices)
     if (!subtract(claim.device, claim.shared_memory_bytes)) return;
   card.free = thousandths_of(card.free_bytes, card.memory_bytes) /
