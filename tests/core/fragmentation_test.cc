@@ -29,6 +29,13 @@ TEST_CASE("a small job leaves the large machine whole") {
   CHECK(scene.where(place(scene, 1, 1)) == Names{"lab2"});
 }
 
+TEST_CASE("a machine stays whole although its CPUs are scarce for now") {
+  Scene scene({machine(16, {24, 24, 24, 24}), machine(16, {24, 24, 24, 24})});
+  place(scene, 1, 4, "lab1");
+  place(scene, 0, 14, "lab2");
+  CHECK(scene.where(place(scene, 1, 1)) == Names{"lab1"});
+}
+
 TEST_CASE("jobs without GPUs leave CPUs beside every free GPU") {
   Scene scene({machine(16, {24, 24}), machine(16, {24, 24})});
   scene.submit(array_of(8, for_cpus(2)));

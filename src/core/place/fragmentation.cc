@@ -38,6 +38,7 @@ FreeCapacity::FreeCapacity(const PeerView& view, const Allocation& allocation)
   cards_.reserve(view.accelerators.size());
   for (const Accelerator& device : view.accelerators) {
     if (!device.usable || *device.drained) continue;
+    ++offered_;
     if (device.partitions.empty()) add_card(view, allocation, device, nullptr);
     for (const Partition& slice : device.partitions) add_card(view, allocation, device, &slice);
   }
@@ -75,7 +76,8 @@ std::int64_t FreeCapacity::gpus() const {
 
 std::int64_t FreeCapacity::usable_gpus(const RecentRequests& recent) const {
   if (cards_.empty()) return 0;
-  std::int64_t sum = 0;
+  // One job for the whole machine counts too, even if none has come yet.
+  std::int64_t sum = usable_by({.gpus = offered_});
   for (const auto& [request, jobs] : recent.counts()) sum += jobs * usable_by(request);
   return sum;
 }

@@ -71,6 +71,7 @@ class FreeCapacity {
   std::int64_t cpus_;
   std::uint64_t memory_bytes_;
   std::vector<Card> cards_;
+  std::int64_t offered_ = 0;  ///< the number of cards, free or not
 };
 
 }  // namespace gpl
