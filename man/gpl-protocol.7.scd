@@ -1488,6 +1488,10 @@ keeps@5, older was@5, older?@5)
 *33 begin jobs* (max jobs, at)
 	Level 4. Unblocks up to _max jobs_ jobs whose begin time is not after _at_.
 
+*34 free resources* (placing, delay, at)
+	Level 5. All processes of the assignment are gone, but its results are not durable yet. Other
+	jobs may have its resources. Has no effect if the assignment has ended or shares a slot.
+
 # FUNCTIONS
 
 These formats carry Python function calls. Numbers are 8 bytes, little-endian.

@@ -39,6 +39,11 @@ can run it too.
 The cluster keeps the usage of 10,000 people. Beyond that, it drops the idle person without
 a quota who has the least recent usage.
 
+A GPU job's resources are free, and are no longer charged, once its last process is gone. The
+job counts as running until its results are stored. A machine has at most two such attempts for
+each card. If the job failed, or its end allows other tasks to start, it keeps the resources for up
+to one second. Services keep them until the end, as do all jobs while a machine runs gpl 0.3.0.
+
 A service counts for its owner. Under a rootless worker, a job that is submitted from
 inside another job counts for the worker's account. A MIG slice or a *--gpu-share* job
 counts as a whole GPU, and all GPU models count the same.

@@ -56,7 +56,8 @@ TEST_CASE("every command keeps its number in the log") {
                                           "set gpu idleness",
                                           "set history limits",
                                           "requeue",
-                                          "begin jobs"};
+                                          "begin jobs",
+                                          "free resources"};
   REQUIRE(all.size() == names.size());
   for (std::size_t number = 0; number < all.size(); ++number)
     CHECK(name_of(all[number]) == names[number]);

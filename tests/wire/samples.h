@@ -162,6 +162,7 @@ inline std::vector<Command> sample_commands() {
       command::SetHistoryLimits{seconds(7200), 5000, at},
       command::Requeue{JobId{12}, TaskRange{TaskId{1}, TaskId{2}}, true, at},
       command::BeginJobs{1000, at},
+      command::FreeResources{fence.placing(), seconds(3), at},
   };
 }
 

@@ -260,7 +260,11 @@ struct PlacedTasks {
   Hint<4, std::uint32_t> setup = {};
   /// Those of `cancelled` that are queued again when they have stopped: command::Requeue.
   Hint<4, std::vector<TaskRange>> requeued = {};
+  /// Its former allocation, after command::FreeResources has emptied `allocation`.
+  Hint<5, Boxed<Allocation>> freed = {};
 
+  /// The resources on which its tasks run or ran.
+  const Allocation& granted() const { return *freed ? **freed : allocation; }
   PlacingName slot_name() const { return {name.epoch, slot.is_default() ? name.attempt : *slot}; }
   Fence attempt_at(TaskId task) const { return {name.epoch, name.attempt, task}; }
   friend bool operator==(const PlacedTasks&, const PlacedTasks&) = default;

@@ -381,6 +381,16 @@ struct BeginJobs {
   friend bool operator==(const BeginJobs&, const BeginJobs&) = default;
 };
 
+/// All processes of an assignment are gone, but its results are not durable yet. Other jobs may
+/// have its resources. Has no effect if the assignment has ended or shares a slot.
+struct FreeResources {
+  static constexpr FeatureLevel added_in = 5;
+  PlacingName placing;
+  Duration delay;  ///< as in Report
+  Instant at;
+  friend bool operator==(const FreeResources&, const FreeResources&) = default;
+};
+
 }  // namespace gpl::command
 
 namespace gpl {
@@ -404,7 +414,7 @@ struct Commands
                    command::SetQuota, command::UsageTick, command::Preempt, command::ChangeRoster,
                    command::RecordAction, command::ChangePool, command::PlaceAhead,
                    command::SetGpuIdleness, command::SetHistoryLimits, command::Requeue,
-                   command::BeginJobs> {};
+                   command::BeginJobs, command::FreeResources> {};
 using Command = OneOf<Commands>;
 
 /// "submit", "place gang", ...

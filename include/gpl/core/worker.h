@@ -210,6 +210,7 @@ class Worker {
     Moment seen_at;
     std::optional<Moment> since = {};  ///< what its next report counts from
     GiveBack give_back = {};
+    std::optional<Moment> saves_since = {};
   };
 
   void ask(Moment now);
@@ -233,6 +234,8 @@ class Worker {
   bool settle_unplaced(const WorkerView& view, const Fence& fence, Known& known);
   void end(Moment now, const Fence& fence, Known& known, StopKind kind = StopKind::prompt);
   bool awaits_saving(const Fence& fence, Known& known, bool has_checkpoint);
+  void free_resources(const WorkerView& view, const std::vector<AttemptId>& assignments);
+  bool is_only_saving(const PlacedTasks& placed) const;
   const PeerOffer& offer_for_log(const ClusterState& state);
   void report_self(const WorkerView& view);
   void report_ends(const WorkerView& view, const PlacedTasks& placed, std::vector<TasksEnd> ends,

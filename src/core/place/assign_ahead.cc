@@ -93,7 +93,7 @@ std::vector<OpenSlot> find_open_slots(const ClusterState& state, Instant now, Se
     const std::size_t before = slots.size();
     for (const AttemptId id : state.placed_on(room.peer())) {
       const PlacedTasks& placed = *state.find_placed(id);
-      if (waits_in_slot(placed) || placed.name.epoch != state.epoch() ||
+      if (waits_in_slot(placed) || *placed.freed || placed.name.epoch != state.epoch() ||
           std::max(now - placed.placed_at, placed.placed_at - now) >= longest_short_job)
         continue;
       // A slot is refilled when it is half empty, so that one entry assigns many jobs.

@@ -17,6 +17,8 @@ std::optional<AttemptId> reported_assignment(const Command& command) {
   if (const auto* stop = std::get_if<command::Preempt>(&command)) return stop->placing.attempt;
   if (const auto* idle = std::get_if<command::SetGpuIdleness>(&command))
     return idle->placing.attempt;
+  if (const auto* release = std::get_if<command::FreeResources>(&command))
+    return release->placing.attempt;
   return std::nullopt;
 }
 

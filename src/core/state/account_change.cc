@@ -1,5 +1,6 @@
 #include "core/state/account_change.h"
 
+#include <utility>
 #include "core/state/gang_change.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/service.h"
@@ -49,6 +50,25 @@ Status apply(State& state, const command::Preempt& preempt, Effect& effect) {
   return success();
 }
 
+Status apply(State& state, const command::FreeResources& release, Effect& effect) {
+  const PlacedTasks* found = find_placing(state, release.placing);
+  effect.changed = found != nullptr && !*found->freed && found->slot.is_default() &&
+                   count_in_slot_after(state, *found, 1) == 0;
+  if (!effect.changed) return success();
+  if (is_service(*state.jobs.find(found->job)->description))
+    return Error{Code::invalid, "a replica keeps its resources for its successor"};
+  std::optional<Instant> ended_at;
+  if (release.delay > Duration{} && release.at > Instant{})
+    ended_at = release.at + milliseconds(-release.delay.count_ms);
+
+  PlacedTasks& placed = state.placed.write(release.placing.attempt);
+  state.index.remove(placed);
+  stop_charging(state, placed, ended_at);
+  *placed.freed = std::exchange(placed.allocation, {});
+  state.index.add(placed);
+  return success();
+}
+
 Status check_caps(const State& state, const JobRecord& job, const ResourceAmounts& demand) {
   const std::string_view person = person_of(job);
   const ResourceAmounts caps = state.accounts.quota_of(person).caps;
@@ -73,7 +93,7 @@ void extend_exclusive_allocation(State& state, PeerId peer) {
   for_each_of(state.index.by_peer, peer, [&](AttemptId id) {
     const PlacedTasks& placed = *state.placed.find(id);
     if (*state.jobs.find(placed.job)->description->requirement.is_exclusive &&
-        placed.allocation.cpus < offered)
+        placed.allocation.cpus < offered && !*placed.freed)
       exclusive = id;
   });
   if (!exclusive) return;
@@ -86,7 +106,7 @@ void extend_exclusive_allocation(State& state, PeerId peer) {
 }
 
 void index_use(State& state, const PlacedTasks& placed) {
-  if (waits_in_slot(placed)) return;
+  if (waits_in_slot(placed) || *placed.freed) return;
   const QueueName owner = queue_of(*state.jobs.find(placed.job));
   state.accounts.add_use(owner, amounts_of(placed.allocation));
   if (owner.is_preemptible) state.index.preemptible.insert(placed.name.attempt);

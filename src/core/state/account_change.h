@@ -10,6 +10,7 @@ namespace gpl {
 Status apply(State& state, const command::SetQuota& set, Effect& effect);
 Status apply(State& state, const command::UsageTick& tick, Effect& effect);
 Status apply(State& state, const command::Preempt& preempt, Effect& effect);
+Status apply(State& state, const command::FreeResources& release, Effect& effect);
 
 /// Gives an exclusive job the CPUs that its peer has added to its offer, which keeps other jobs
 /// out.

@@ -29,8 +29,8 @@ Status stop_for_idleness(State& state, const PlacedTasks& placed, const GpuIdlen
 
 Status apply(State& state, const command::SetGpuIdleness& set, Effect& effect) {
   const PlacedTasks* placed = find_placing(state, set.placing);
-  effect.changed = placed != nullptr && !*placed->is_preempted && placed->cancelled.empty() &&
-                   *placed->idleness != set.idleness;
+  effect.changed = placed != nullptr && !*placed->is_preempted && !*placed->freed &&
+                   placed->cancelled.empty() && *placed->idleness != set.idleness;
   if (!effect.changed) return success();
   if (set.idleness != GpuIdleness{}) {
     if (Status valid = validate_gpu_idle_limit(set.idleness.limit); !valid.ok()) return valid;

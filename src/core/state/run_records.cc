@@ -17,7 +17,7 @@ AttemptSetup describe_setup(const State& state, const PlacedTasks& placed) {
   const PeerOffer& offer = state.peers.find(placed.peer)->offer;
   const Requirement& requirement = state.jobs.find(placed.job)->description->requirement;
   const Allocation& allocation =
-      (waits_in_slot(placed) ? *find_slot_holder(state, placed.slot_name()) : placed).allocation;
+      (waits_in_slot(placed) ? *find_slot_holder(state, placed.slot_name()) : placed).granted();
   AttemptSetup setup{offer.name};
   for (const DeviceClaim& claim : allocation.devices) {
     const Accelerator* card = find_device(offer.accelerators, claim.device);

@@ -11,7 +11,8 @@ namespace gpl {
 
 Status apply(State& state, const command::PlaceAhead& place, Effect& effect) {
   const PlacedTasks* holder = find_slot_holder(state, place.slot);
-  if (holder == nullptr || holder->peer != place.peer || place.slot.epoch != state.counters.epoch)
+  if (holder == nullptr || *holder->freed || holder->peer != place.peer ||
+      place.slot.epoch != state.counters.epoch)
     return Error{Code::not_found, "the slot has ended"};
   const PeerRecord& peer = *state.peers.find(holder->peer);
   if (peer.down_at || is_departing(peer.offer))

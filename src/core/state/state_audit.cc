@@ -279,6 +279,8 @@ struct Held {
 Status audit_allocation(const PlacedTasks& placed, const JobRecord& job, Held& held) {
   const std::string name = name_of_placing(placed.name.attempt);
   if (placed.allocation.cpus < 0) return wrong(name + " has a negative number of CPUs");
+  if (*placed.freed && (placed.allocation != Allocation{} || !placed.slot.is_default()))
+    return wrong(name + " still holds the resources that it has freed");
   const auto limit = limit_of(*job.description);
   // A limit that was lowered leaves running tasks alone.
   if (limit && ++held.counts[job.id] > *limit &&

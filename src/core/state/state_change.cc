@@ -395,6 +395,7 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
   PlacedTasks placed = *state_.placed.find(part.placing);
   if (waits_in_slot(placed))
     placed.allocation = find_slot_holder(state_, placed.slot_name())->allocation;
+  if (*placed.freed) placed.allocation = **placed.freed;
   if (end.began || has_run(end.outcome)) note_run(placed.job, part.tasks, part.placing);
   if (const std::optional<TaskRange> started = started_among(placed, part.tasks, end))
     stored_tasks::record_end(state_, placed, *started, end);

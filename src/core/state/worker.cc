@@ -244,6 +244,7 @@ void Worker::compare(const WorkerView& view) {
   slot_has_rival_.clear();
   const std::vector<AttemptId> placed = view.state.placed_on(self_);
   for (const AttemptId id : placed) compare(view, *view.state.find_placed(id));
+  if (is_saving_) free_resources(view, placed);
   std::erase_if(rows_, [&](const auto& entry) {
     return !std::binary_search(placed.begin(), placed.end(), entry.first.attempt);
   });
@@ -477,7 +478,7 @@ void Worker::settle_unknown(const WorkerView& view, const PlacedTasks& placed, T
       add_end(
           ends,
           {alike, Lost{"its peer was unreachable during 'gpl peers recover' and may have run it"}});
-    } else if (may_have_begun || had_begun) {
+    } else if (may_have_begun || had_begun || *placed.freed) {
       add_end(ends, {alike, Lost{lives ? "its keeper has no record of it"
                                        : "its machine was restarted, or its keeper's files were "
                                          "lost"}});

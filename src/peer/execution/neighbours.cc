@@ -84,11 +84,12 @@ bool Neighbours::claim(const AttemptOrder& order, const HostFacts& machine, Mome
 
 void Neighbours::settle(const ClusterState& state, PeerId self) {
   bool changed = std::erase_if(claimed_, [&](const auto& each) {
-                   return state.find_placed(each.first) == nullptr;
+                   const PlacedTasks* placed = state.find_placed(each.first);
+                   return placed == nullptr || *placed->freed;
                  }) > 0;
   for (const AttemptId id : state.placed_on(self))
     if (const PlacedTasks& placed = *state.find_placed(id);
-        placed.slot.is_default() ? placed.begun.has_value() : !waits_in_slot(placed))
+        placed.slot.is_default() ? placed.begun && !*placed.freed : !waits_in_slot(placed))
       changed = claimed_.try_emplace(id, placed.allocation).second || changed;
   if (changed) publish();
 }

@@ -61,7 +61,7 @@ JobMonitor::Job* JobMonitor::find_or_open(JobId id, const Fence& attempt, Instan
   record.request = job.request;
   record.resources.peer = deps_.local.identity.peer;
   record.resources.name = offer.name;
-  set_reservation(state->holder_of(*placed).allocation, offer, record.resources);
+  set_reservation(state->holder_of(*placed).granted(), offer, record.resources);
   Job opened{JobMeter(std::move(record), started_at, deps_.idle_after),
              job.description->spec.calls.has_value(),
              deps_.local.loop.now() + resource_save_interval};

@@ -1,0 +1,72 @@
+// A worker's rule for command::FreeResources.
+
+#include <algorithm>
+
+#include "gpl/core/worker.h"
+
+namespace gpl {
+namespace {
+
+/// Small results are durable by then, and so need no further log entry.
+constexpr Duration release_delay = milliseconds(20);
+/// The job's own next stage or attempt would lose its turn if the cards were free before it is
+/// queued.
+constexpr Duration successor_release_delay = seconds(1);
+/// Jobs must not produce results faster than the machine can store them.
+constexpr std::ptrdiff_t max_unsaved_per_card = 2;
+
+}  // namespace
+
+/// Whether all tasks have run to their end, and the results of one are not durable yet.
+bool Worker::is_only_saving(const PlacedTasks& placed) const {
+  bool is_saving = false;
+  for (const TaskRange& range : placed.tasks)
+    for (TaskId task = range.first; task <= range.last; ++task.value) {
+      const auto found = known_.find(placed.attempt_at(task));
+      if (found == known_.end()) return false;
+      const Known& known = found->second;
+      if (!known.ended || !known.ended->started_at ||
+          std::holds_alternative<Lost>(known.ended->outcome))
+        return false;
+      is_saving = is_saving || known.save == Known::Save::asked ||
+                  (known.save == Known::Save::not_asked && known.left_something);
+    }
+  return is_saving;
+}
+
+void Worker::free_resources(const WorkerView& view, const std::vector<AttemptId>& assignments) {
+  const ClusterState& state = view.state;
+  if (state.feature_level() < command::FreeResources::added_in) return;
+  const PeerRecord& self = *state.find_peer(self_);
+  // A new incarnation starts nothing until the earlier outcomes have been reported.
+  if (self.life != life_ || self.down_at) return;
+  std::ptrdiff_t allowed = max_unsaved_per_card * std::ssize(self.offer.accelerators);
+  for (const AttemptId id : assignments)
+    if (*state.find_placed(id)->freed) --allowed;
+
+  for (const AttemptId id : assignments) {
+    if (allowed <= 0) return;
+    const PlacedTasks& placed = *state.find_placed(id);
+    const JobDescription& job = *state.find_job(placed.job)->description;
+    if (placed.allocation.devices.empty() || is_service(job) || !placed.slot.is_default() ||
+        state.count_behind(placed, 1) > 0 || !is_only_saving(placed))
+      continue;
+    const Fence last = placed.attempt_at(placed.tasks.back().last);
+    const bool has_successor =
+        !*placed.is_preempted &&
+        (state.has_dependents(placed.job) || known_.at(last).ended->outcome != Outcome{Exited{0}} ||
+         state.placings_left(placed.job) == 0);
+    std::optional<Moment>& since = rows_.at(placed.name).saves_since;
+    if (!since) since = view.clocks.now;
+    if (const Moment due = *since + (has_successor ? successor_release_delay : release_delay);
+        view.clocks.now < due) {
+      wake(due);
+      continue;
+    }
+    report(command::FreeResources{placed.name, delay_of(view, last), view.clocks.at});
+    is_urgent_ = true;
+    --allowed;
+  }
+}
+
+}  // namespace gpl
