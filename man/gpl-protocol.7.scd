@@ -1492,6 +1492,12 @@ keeps@5, older was@5, older?@5)
 	Level 5. All processes of the assignment are gone, but its results are not durable yet. Other
 	jobs may have its resources. Has no effect if the assignment has ended or shares a slot.
 
+*35 add gpu time* (peer, jobs: job=gpu time, at)
+	Level 5. Adds a *gpu time* for each of at most 1,024 jobs to its owner's account. Jobs that
+	did not run on _peer_ are ignored.
+
+*gpu time* (measured ms, busy ms)
+
 # FUNCTIONS
 
 These formats carry Python function calls. Numbers are 8 bytes, little-endian.
@@ -2179,7 +2185,7 @@ is deadlocked@4, blocking job@5, start?@5)
 
 *current use* (regular, preemptible)
 
-*person usage* (person, quota, use, queued jobs, gpu ms, cpu ms, decayed cost)
+*person usage* (person, quota, use, queued jobs, gpu ms, cpu ms, decayed cost, gpu time@5)
 	_Decayed cost_ is the recent usage of *gpl-usage*(1), in CPU-milliseconds.
 
 *peer answer* (peer, fits, fit, report age?, environment, why, pool workers?@3)

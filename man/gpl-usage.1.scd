@@ -21,6 +21,11 @@ can run it too.
 	The totals of reserved resources, including running jobs. They do not decay. If a job ends or
 	is lost while its worker is down, the time that it did not run is refunded.
 
+*BUSY*
+	The mean load of the person's GPUs, or *-* if none was measured. Workers report it once
+	a minute. It leaves out shared cards, MIG slices, the time before a command has run for a
+	few seconds, and the time before all machines ran gpl 0.4.0.
+
 *RECENT*
 	The person's part of the recent usage, which halves every seven days. A GPU counts
 	as 16 CPUs. Memory counts instead of CPUs where it exceeds 8 GiB for each CPU.
@@ -58,7 +63,8 @@ positions are estimates, because the order changes with usage.
 
 *--json*
 	Print an object with *schema* and the list *people*. Each person has *name*,
-	*gpu_hours*, *cpu_hours*, *recent_fraction* (0 to 1), *share*, *queued_jobs*, *caps*,
+	*gpu_hours*, *gpu_measured_hours* (those with a known load), *gpu_busy_hours*,
+	*cpu_hours*, *recent_fraction* (0 to 1), *share*, *queued_jobs*, *caps*,
 	*in_use* and *preemptible*. The last three are objects with *gpus*, *cpus* and
 	*memory_bytes*. An absent cap is null. *in_use* excludes preemptible jobs.
 

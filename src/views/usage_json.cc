@@ -14,6 +14,8 @@ Json usage_report_json(const wire::UsageReport& report) {
   const auto row = [&](const wire::PersonUsage& each) {
     return Json{{"name", each.person},
                 {"gpu_hours", in_hours(each.gpu_ms)},
+                {"gpu_measured_hours", in_hours(each.gpu_time->measured_ms)},
+                {"gpu_busy_hours", in_hours(each.gpu_time->busy_ms)},
                 {"cpu_hours", in_hours(each.cpu_ms)},
                 {"recent_fraction", recent(each)},
                 {"share", each.quota.share},

@@ -57,19 +57,21 @@ TEST_CASE("every command keeps its number in the log") {
                                           "set history limits",
                                           "requeue",
                                           "begin jobs",
-                                          "free resources"};
+                                          "free resources",
+                                          "add gpu time"};
   REQUIRE(all.size() == names.size());
   for (std::size_t number = 0; number < all.size(); ++number)
     CHECK(name_of(all[number]) == names[number]);
 }
 
-TEST_CASE("the commands from copy records on need feature level 3 or 4") {
+TEST_CASE("the commands from copy records on need feature level 3 or later") {
   for (const Command& command : all) {
     CAPTURE(name_of(command));
     CHECK(feature_level_of(command) ==
-          (command.index() >= Command(command::PlaceAhead{}).index() ? 4
-           : command.index() >= Command(command::Copied{}).index()   ? 3
-                                                                     : 1));
+          (command.index() >= Command(command::FreeResources{}).index() ? 5
+           : command.index() >= Command(command::PlaceAhead{}).index()  ? 4
+           : command.index() >= Command(command::Copied{}).index()      ? 3
+                                                                        : 1));
   }
   command::Submit submit;
   submit.job.shape = Array{};

@@ -163,6 +163,7 @@ inline std::vector<Command> sample_commands() {
       command::Requeue{JobId{12}, TaskRange{TaskId{1}, TaskId{2}}, true, at},
       command::BeginJobs{1000, at},
       command::FreeResources{fence.placing(), seconds(3), at},
+      command::AddGpuTime{peer, {{JobId{12}, {2000, 500}}}, at},
   };
 }
 

@@ -28,11 +28,19 @@ The hours are totals of reserved resources, including running jobs. RECENT is
 the person's part of the cluster's recent usage. The person with the lowest
 RECENT for their SHARE goes first. GPUS, CPUS and MEMORY show the current use:
 2/4+1 means 2 in use under a cap of 4, and 1 more in preemptible jobs.
+BUSY is the part of the measured GPU-hours in which the GPUs computed.
 )";
 
 std::string format_usage_hours(std::uint64_t ms) {
   const std::uint64_t hundredths = (ms / 18'000 + 1) / 2;
   return std::to_string(hundredths / 100) + "." + std::to_string(100 + hundredths % 100).substr(1);
+}
+
+std::string format_busy_part(const GpuTime& time) {
+  if (time.measured_ms == 0) return "-";
+  return std::to_string(std::lround(100 * static_cast<double>(time.busy_ms) /
+                                    static_cast<double>(time.measured_ms))) +
+         "%";
 }
 
 std::string format_current_use(const wire::PersonUsage& usage,
@@ -57,9 +65,9 @@ int run_usage(Call& call) {
     call.voice.say("no usage has been recorded yet");
     return 0;
   }
-  client::TextTable table{
-      {"USER", "GPU-HOURS", "CPU-HOURS", "RECENT", "SHARE", "QUEUED", "GPUS", "CPUS", "MEMORY"},
-      {}};
+  client::TextTable table{{"USER", "GPU-HOURS", "CPU-HOURS", "RECENT", "SHARE", "QUEUED", "GPUS",
+                           "CPUS", "MEMORY", "BUSY"},
+                          {}};
   for (const wire::PersonUsage& each : people)
     table.rows.push_back(
         {{format_person(each.person), format_usage_hours(each.gpu_ms),
@@ -67,7 +75,8 @@ int run_usage(Call& call) {
           std::to_string(each.quota.share), std::to_string(each.queued_jobs),
           format_current_use(each, &ResourceAmounts::gpus),
           format_current_use(each, &ResourceAmounts::cpus),
-          format_current_use(each, &ResourceAmounts::memory_bytes)},
+          format_current_use(each, &ResourceAmounts::memory_bytes),
+          format_busy_part(*each.gpu_time)},
          ""});
   return print(client::to_text(table, terminal_width()));
 }

@@ -36,6 +36,7 @@ struct Account {
   std::uint64_t cpu_ms = 0;
   std::uint64_t decayed_cost = 0;      ///< `cost_of` times milliseconds; halves in seven days
   std::uint64_t charged_until_ms = 0;  ///< a value of UsageClock::elapsed_ms
+  Hint<5, GpuTime> gpu_time = {};
   friend bool operator==(const Account&, const Account&) = default;
 };
 
@@ -97,6 +98,7 @@ class Accounts {
   void charge(std::string_view person);
   /// Takes back the charge for holding `amounts` from `since` until now. Call `charge` first.
   void refund(std::string_view person, const ResourceAmounts& amounts, Instant since);
+  void add_gpu_time(std::string_view person, const GpuTime& time);
   void add_use(const QueueName& owner, const ResourceAmounts& amounts);
   void remove_use(const QueueName& owner, const ResourceAmounts& amounts);
   /// Returns whether anything changed. An error changes nothing.

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -391,6 +392,17 @@ struct FreeResources {
   friend bool operator==(const FreeResources&, const FreeResources&) = default;
 };
 
+/// A worker's measurements since its last such command, for the accounts of the jobs' owners. Jobs
+/// that did not run there are ignored.
+struct AddGpuTime {
+  static constexpr FeatureLevel added_in = 5;
+  static constexpr std::size_t max_jobs = 1024;
+  PeerId peer;
+  std::map<JobId, GpuTime> jobs;
+  Instant at;
+  friend bool operator==(const AddGpuTime&, const AddGpuTime&) = default;
+};
+
 }  // namespace gpl::command
 
 namespace gpl {
@@ -414,7 +426,7 @@ struct Commands
                    command::SetQuota, command::UsageTick, command::Preempt, command::ChangeRoster,
                    command::RecordAction, command::ChangePool, command::PlaceAhead,
                    command::SetGpuIdleness, command::SetHistoryLimits, command::Requeue,
-                   command::BeginJobs, command::FreeResources> {};
+                   command::BeginJobs, command::FreeResources, command::AddGpuTime> {};
 using Command = OneOf<Commands>;
 
 /// "submit", "place gang", ...

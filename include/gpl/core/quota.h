@@ -65,4 +65,11 @@ bool fits_caps(const ResourceAmounts& caps, const ResourceAmounts& used,
 std::string format_exceeded_cap(const ResourceAmounts& caps, const ResourceAmounts& used,
                                 const ResourceAmounts& demand);
 
+/// The GPU time with a known load, and that time weighted by the load.
+struct GpuTime {
+  std::uint64_t measured_ms = 0;
+  std::uint64_t busy_ms = 0;
+  friend bool operator==(const GpuTime&, const GpuTime&) = default;
+};
+
 }  // namespace gpl

@@ -30,6 +30,7 @@ struct PersonUsage {
   std::uint64_t gpu_ms = 0;
   std::uint64_t cpu_ms = 0;
   std::uint64_t decayed_cost = 0;  ///< as in Account
+  Hint<5, GpuTime> gpu_time = {};
 };
 
 struct UsageReport {

@@ -24,6 +24,7 @@ std::optional<AttemptId> reported_assignment(const Command& command) {
 
 bool is_about_itself(const ClusterState& state, PeerId worker, const Command& command) {
   if (const auto* up = std::get_if<command::PeerUp>(&command)) return up->peer == worker;
+  if (const auto* add = std::get_if<command::AddGpuTime>(&command)) return add->peer == worker;
   if (const auto* copied = std::get_if<command::Copied>(&command))
     return copied->holder == worker && copied->dropped && !*copied->is_declined;
   if (const auto* wake = std::get_if<command::Wake>(&command))

@@ -1,5 +1,6 @@
 #include "core/state/account_change.h"
 
+#include <algorithm>
 #include <utility>
 #include "core/state/gang_change.h"
 #include "gpl/core/fair_share.h"
@@ -28,6 +29,16 @@ Status apply(State& state, const command::UsageTick& tick, Effect&) {
     return Error{Code::invalid, "the elapsed time of a usage tick is out of range"};
   state.accounts.tick(tick.at, tick.elapsed,
                       state.counters.feature_level >= decltype(UsageClock::resumed_at)::added_in);
+  return success();
+}
+
+Status apply(State& state, const command::AddGpuTime& add, Effect&) {
+  if (add.jobs.size() > command::AddGpuTime::max_jobs)
+    return Error{Code::too_large, "too many jobs in a report of GPU time"};
+  for (const auto& [id, time] : add.jobs)
+    if (const JobRecord* job = state.jobs.find(id);
+        job != nullptr && std::ranges::count(*job->attempt_peers, add.peer, &JobWorker::id) > 0)
+      state.accounts.add_gpu_time(person_of(*job), time);
   return success();
 }
 

@@ -9,6 +9,7 @@ namespace gpl {
 
 Status apply(State& state, const command::SetQuota& set, Effect& effect);
 Status apply(State& state, const command::UsageTick& tick, Effect& effect);
+Status apply(State& state, const command::AddGpuTime& add, Effect& effect);
 Status apply(State& state, const command::Preempt& preempt, Effect& effect);
 Status apply(State& state, const command::FreeResources& release, Effect& effect);
 

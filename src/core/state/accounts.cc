@@ -160,6 +160,12 @@ bool Accounts::make_room() {
   return true;
 }
 
+void Accounts::add_gpu_time(std::string_view person, const GpuTime& time) {
+  GpuTime& sum = *open(person).gpu_time;
+  sum.measured_ms = accumulated(sum.measured_ms, 1, time.measured_ms);
+  sum.busy_ms = accumulated(sum.busy_ms, 1, std::min(time.busy_ms, time.measured_ms));
+}
+
 void Accounts::add_use(const QueueName& owner, const ResourceAmounts& amounts) {
   const auto use = uses_.try_emplace(owner.person).first;
   ResourceAmounts& held = owner.is_preemptible ? use->second.preemptible : use->second.regular;

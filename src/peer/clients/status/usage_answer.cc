@@ -67,7 +67,8 @@ void report_usage(const UsageContext& context, ClientSession& session,
   for (const auto& [person, jobs] : queued) {
     const Account account = accounts.account_of(person, now);
     report.people.push_back({person, accounts.quota_of(person), accounts.use_of(person), jobs,
-                             account.gpu_ms, account.cpu_ms, account.decayed_cost});
+                             account.gpu_ms, account.cpu_ms, account.decayed_cost,
+                             account.gpu_time});
   }
   session.answer(question, std::move(report));
 }

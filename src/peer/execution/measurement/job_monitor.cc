@@ -150,12 +150,33 @@ void JobMonitor::finish_round() {
     const auto gpus = assigned.find(id);
     const bool stays = gpus != assigned.end();
     if (stays) {
+      const wire::ResourceTotals& totals = job.meter.record().resources.totals;
+      const GpuTime before{totals.gpu_ms, totals.gpu_busy_ms};
       job.meter.close_interval(posix::wall_clock(), gpus->second);
+      if (totals.gpu_ms > before.measured_ms) {
+        unreported_[id].measured_ms += totals.gpu_ms - before.measured_ms;
+        unreported_[id].busy_ms += totals.gpu_busy_ms - before.busy_ms;
+      }
       job.is_saved = false;
     }
     if (!stays || job.next_save_at <= deps_.local.loop.now()) save(id, job);
     at = stays ? std::next(at) : jobs_.erase(at);
   }
+  if (state != nullptr) report_gpu_time(*state);
+}
+
+/// A report that fails is not repeated. Its time then counts as unmeasured.
+void JobMonitor::report_gpu_time(const ClusterState& state) {
+  constexpr Duration interval = seconds(60);
+  const Moment now = deps_.local.loop.now();
+  const auto is_here = [&](const auto& each) { return jobs_.contains(each.first); };
+  if (unreported_.empty() || (now < next_report_at_ && std::ranges::all_of(unreported_, is_here)))
+    return;
+  next_report_at_ = now + interval;
+  const Command report = command::AddGpuTime{deps_.local.identity.peer,
+                                             std::exchange(unreported_, {}), posix::wall_clock()};
+  if (state.feature_level() >= command::AddGpuTime::added_in)
+    deps_.cluster.replicated().propose(report, [](const Result<Applied>&) {});
 }
 
 std::map<JobId, JobMeter::HeldGpus> JobMonitor::held_gpus(const ClusterState& state) const {

@@ -60,6 +60,7 @@ class JobMonitor {
   void start_round();
   void await_round(int polls_left);
   void finish_round();
+  void report_gpu_time(const ClusterState& state);
   /// Has an entry for every job that is assigned to this machine.
   std::map<JobId, JobMeter::HeldGpus> held_gpus(const ClusterState& state) const;
   void save(JobId id, Job& job);
@@ -68,6 +69,8 @@ class JobMonitor {
   ResourceStore store_;
   std::map<Fence, Attempt> attempts_;
   std::map<JobId, Job> jobs_;
+  std::map<JobId, GpuTime> unreported_;
+  Moment next_report_at_;
   std::future<void> round_;
   posix::Timer poll_;
   Ticket ticket_;
