@@ -233,6 +233,36 @@ TEST_CASE("preemptible jobs use reserved cards until the holder can start") {
   CHECK(!scene.waits(large));
 }
 
+TEST_CASE("a job that ends in time preempts a job on reserved cards") {
+  Scene scene;
+  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
+  scene.add(machine(8, {24, 24}));
+  const JobId running = scene.submit(with_limit(seconds(3600), for_cards(1)));
+  scene.submit(for_cards(2));
+  JobDescription filler = for_cards(1);
+  filler.preemptible = true;
+  scene.submit(filler);
+  scene.pass();
+  scene.start(running);
+  scene.submit(with_limit(seconds(3600), for_cards(1)));
+  CHECK(scene.pass().preemptions.empty());
+  scene.submit(with_limit(seconds(60), for_cards(1)));
+  CHECK(scene.pass().preemptions.size() == 1);
+}
+
+TEST_CASE("a job collects cards beside a recent lock of another cluster, but not an old one") {
+  Scene scene;
+  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
+  PeerOffer offer = machine(8, {24, 24});
+  offer.accelerators[0].foreign_holds->emplace_back().since = scene.now();
+  scene.add(offer);
+  scene.submit(for_cards(2));
+  scene.submit(for_cards(1));
+  CHECK(scene.pass().places.empty());
+  scene.now_ms += 3'600'000;
+  CHECK(scene.pass().places.size() == 1);
+}
+
 TEST_CASE("a session without a limit idles neither a card nor its owner's cap") {
   for (const bool has_cap : {false, true})
     for (const bool has_limit : {false, true}) {

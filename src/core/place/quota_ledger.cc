@@ -67,7 +67,7 @@ ResourceAmounts QuotaLedger::permanent_use_of(std::string_view person) {
       for (const AttemptId id : state_.placed_on(peer)) {
         const PlacedTasks& placed = *state_.find_placed(id);
         const JobRecord& job = *state_.find_job(placed.job);
-        if (!is_service(*job.description) && !is_unlimited_session(job)) continue;
+        if (!is_service(*job.description) && !is_unlimited_session(state_, placed)) continue;
         ResourceAmounts& use = (*permanent_)[person_of(job)];
         use = use + amounts_of(placed.allocation);
       }

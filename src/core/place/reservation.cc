@@ -11,13 +11,18 @@
 #include "core/state/state_change.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/links.h"
+#include "gpl/core/path_checks.h"
 #include "gpl/core/service.h"
 #include "gpl/core/upgrade.h"
 
 namespace gpl {
 namespace {
 
-// What services and the jobs behind this place have of the peer, and nothing else.
+bool preempts_on(const ClusterState& state, const JobRecord& job, PeerId peer) {
+  return !*job.description->preemptible && may_stop_for(state, job, peer);
+}
+
+/// The peer with only the assignments for which the job does not wait.
 PeerView held_from_behind(const ClusterState& state, const QueuePlace& place,
                           const Requirement& asked, PeerId peer, const PeerView& view) {
   PeerView beside = emptied(view);
@@ -28,7 +33,7 @@ PeerView held_from_behind(const ClusterState& state, const QueuePlace& place,
     const JobRecord& job = *state.find_job(placed.job);
     const QueuePlace other{job.description->priority, job.id};
     if (*job.description->preemptible && !*waiting.description->preemptible) continue;
-    const bool stays = is_service(*job.description) || is_unlimited_session(job);
+    const bool stays = is_service(*job.description) || is_unlimited_session(state, placed);
     if (!stays && person_of(job) != person_of(waiting))
       unordered.push_back(&placed);
     else if (place < other || stays)
@@ -46,10 +51,11 @@ PeerView held_from_behind(const ClusterState& state, const QueuePlace& place,
 }
 
 /// The peer without the jobs that `waiting` can preempt. Returns nothing if it has none.
-std::optional<PeerView> without_preemptible(const ClusterState& state,
-                                            const JobDescription& waiting, Room& room) {
+std::optional<PeerView> without_preemptible(const ClusterState& state, const JobRecord& waiting,
+                                            Room& room) {
   std::optional<PeerView> view;
-  if (*waiting.preemptible || state.preemptible_assignments().empty()) return view;
+  if (state.preemptible_assignments().empty() || !preempts_on(state, waiting, room.peer()))
+    return view;
   for (const AttemptId id : state.placed_on(room.peer())) {
     if (!state.preemptible_assignments().contains(id)) continue;
     const PlacedTasks& placed = *state.find_placed(id);
@@ -58,6 +64,17 @@ std::optional<PeerView> without_preemptible(const ClusterState& state,
       return load.holder == name;
     });
   }
+  return view;
+}
+
+/// The end of a job outside the cluster is unknown, so after a while it counts as a service.
+PeerView with_lasting_holds(const ClusterState& state, Room& room, Instant now) {
+  constexpr Duration max_wait = seconds(600);
+  PeerView view = with_services_only(state, room);
+  for (std::size_t card = 0; card < view.accelerators.size(); ++card)
+    for (const DeviceHold& hold : *room.view().accelerators[card].foreign_holds)
+      if (hold.since < now + milliseconds(-max_wait.count_ms))
+        view.accelerators[card].foreign_holds->push_back(hold);
   return view;
 }
 
@@ -86,7 +103,7 @@ Duration guess_wait(const ClusterState& state, const JobDescription& waiting, Pe
     const Allocation& held = placed.allocation;
     const bool helps = (gpus > 0 && !held.devices.empty()) || (cpus > 0 && held.cpus > 0) ||
                        (memory > 0 && held.host_bytes() > 0);
-    if (!helps || is_service(*job.description) || is_unlimited_session(job) ||
+    if (!helps || is_service(*job.description) || is_unlimited_session(state, placed) ||
         (*job.description->preemptible && !*waiting.preemptible))
       continue;
     sum.count_ms += std::clamp(now - placed.placed_at, Duration{}, max_age).count_ms;
@@ -115,7 +132,7 @@ Reservation::Reservation(const ClusterState& state, const QueuePlace& job, const
                          PeerId peer, const PeerView& view, std::optional<Instant> free_by)
     : asked_(asked),
       peer_(peer),
-      is_regular_(!*state.find_job(job.job)->description->preemptible),
+      preempts_(preempts_on(state, *state.find_job(job.job), peer)),
       free_by_(free_by),
       beside_(held_from_behind(state, job, asked, peer, view)) {}
 
@@ -145,14 +162,14 @@ std::vector<PassAtWork::Opening> PassAtWork::openings_for(const JobRecord& recor
                                                           const KeptPeer& before) {
   const JobDescription& job = *record.description;
   const bool may_move = may_move_reservation(before, now_);
-  std::map<std::tuple<bool, bool, Duration, bool, std::int64_t, std::uint64_t, std::size_t>,
+  std::map<std::tuple<bool, bool, bool, Duration, bool, std::int64_t, std::uint64_t, std::size_t>,
            Opening>
       ranked;
   for (std::size_t number = 0; number < search_.rooms().size(); ++number) {
     Room& room = search_.rooms()[number];
     search_.count_check();
     if (refuses(record, number, true)) continue;
-    const std::optional<PeerView> cleared = without_preemptible(*state_, job, room);
+    const std::optional<PeerView> cleared = without_preemptible(*state_, record, room);
     const PeerView& view = cleared ? *cleared : room.view();
     const Fit fit = judge(asked, view, now_);
     if (!fit.will_fit()) continue;
@@ -170,8 +187,9 @@ std::vector<PassAtWork::Opening> PassAtWork::openings_for(const JobRecord& recor
     const bool is_doubtful = !free_by && wait >= now_ - before.waits_since;
     const std::uint64_t free_memory =
         view.host.memory_bytes - std::min(view.host.memory_bytes, view.memory_held_bytes);
-    ranked[{is_new && !may_move, is_doubtful, wait, is_new, -room.free_cpus(), ~free_memory,
-            number}] = {number, free_by};
+    ranked[{lacks_paths(state_->find_peer(room.peer())->offer, record), is_new && !may_move,
+            is_doubtful, wait, is_new, -room.free_cpus(), ~free_memory, number}] = {number,
+                                                                                    free_by};
   }
   std::vector<Opening> openings;
   openings.reserve(ranked.size());
@@ -197,7 +215,7 @@ std::optional<KeptPeer> PassAtWork::reserve(const QueuePlace& place,
     Room& room = search_.rooms()[number];
     // Services, sessions and programs outside gpl may never release what they use.
     search_.count_check();
-    if (!judge(wish.asked, with_services_only(*state_, room), now_).fits()) continue;
+    if (!judge(wish.asked, with_lasting_holds(*state_, room, now_), now_).fits()) continue;
     candidates.push_back(room.peer());
     kept.free_by = kept.free_by && free_by ? std::max(kept.free_by, free_by) : std::nullopt;
     if (candidates.size() < least_peers(job.shape)) continue;

@@ -6,9 +6,8 @@
 
 namespace gpl {
 
-/// A peer that is kept for a job which waits for what is held there. What is behind that job may
-/// still start there when the job does not wait longer for it: beside the job, once all that is in
-/// front of it has gone; or when a time limit ends it before the job can start.
+/// A peer that is kept for a waiting job, the holder. A later job may start there if it fits beside
+/// the holder, if its time limit ends first, or if the holder can preempt it.
 class Reservation {
  public:
   /// `free_by`: when the job can start there, if that is known. `view` is the peer's.
@@ -18,17 +17,17 @@ class Reservation {
   PeerId peer() const { return peer_; }
   const Requirement& asked() const { return asked_; }
   /// Whether the holder can preempt this job, which may therefore use all that is reserved.
-  bool can_preempt(const JobDescription& job) const { return *job.preemptible && is_regular_; }
+  bool can_preempt(const JobDescription& job) const { return *job.preemptible && preempts_; }
   bool lets_end_before(const std::optional<Duration>& time_limit, Instant now) const;
   /// Calls `judge` once.
   bool lets_beside(JobId job, const Allocation& allocation, Instant now);
-  /// Has been placed there, from behind.
+  /// Records the assignment of a later job.
   void note(JobId job, const Allocation& allocation);
 
  private:
   Requirement asked_;
   PeerId peer_;
-  bool is_regular_;
+  bool preempts_;
   std::optional<Instant> free_by_;
   PeerView beside_;  ///< with nothing held but by jobs behind
 };

@@ -5,6 +5,7 @@
 
 #include "core/state/state_change.h"
 #include "gpl/core/environment_builds.h"
+#include "gpl/core/gpu_idle.h"
 #include "gpl/core/service.h"
 #include "gpl/core/session_edits.h"
 #include "gpl/core/text.h"
@@ -50,9 +51,10 @@ bool is_held(const PeerView& view, const Accelerator& device) {
   });
 }
 
-bool is_unlimited_session(const JobRecord& job) {
-  const JobDescription& session = *job.description;
-  return is_dev_session(session.spec) && !session.spec.time_limit && !*session.preemptible;
+bool is_unlimited_session(const ClusterState& state, const PlacedTasks& placed) {
+  const JobDescription& session = *state.find_job(placed.job)->description;
+  return is_dev_session(session.spec) && !session.spec.time_limit && !*session.preemptible &&
+         !is_past_idle_limit(state, placed);
 }
 
 PeerView with_services_only(const ClusterState& state, Room& room, bool keeps_waiting_jobs) {
@@ -60,7 +62,7 @@ PeerView with_services_only(const ClusterState& state, Room& room, bool keeps_wa
   for (const AttemptId id : state.placed_on(room.peer())) {
     const PlacedTasks& placed = *state.find_placed(id);
     const JobRecord* job = state.find_job(placed.job);
-    if ((is_active_service(job) || is_unlimited_session(*job) ||
+    if ((is_active_service(job) || is_unlimited_session(state, placed) ||
          (keeps_waiting_jobs &&
           (is_actor(job->description->spec) || state.waits_for_gpu_job(placed.job)))) &&
         !is_leaving(placed))
@@ -175,6 +177,7 @@ void release_in_view(PeerView& view, const Allocation& allocation) {
 PeerView emptied(PeerView view) {
   for (Accelerator& device : view.accelerators) {
     if (is_held(view, device)) device.memory_used_bytes.reset();
+    device.foreign_holds->clear();
   }
   view.holds.clear();
   view.loads.clear();

@@ -58,8 +58,8 @@ bool is_held(const PeerView& view, const Accelerator& device);
 /// The peer with nothing held there: whether a job could ever start on it. What the driver counts
 /// as used of devices that were held says nothing of that.
 PeerView emptied(PeerView view);
-/// Whether the job is a `gpl dev` session that may never end. It then counts as a service.
-bool is_unlimited_session(const JobRecord& job);
+/// Whether this is a `gpl dev` session that may never end. It then counts as a service.
+bool is_unlimited_session(const ClusterState& state, const PlacedTasks& placed);
 /// The peer as it will be when all jobs except services have ended. With `keeps_waiting_jobs`,
 /// actors stay too, and so do the jobs that wait for a queued GPU job.
 PeerView with_services_only(const ClusterState& state, Room& room, bool keeps_waiting_jobs = false);
