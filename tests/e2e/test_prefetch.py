@@ -34,3 +34,14 @@ def test_data_and_another_jobs_output_are_unpacked_while_the_job_is_queued(busy,
     ok(home, "cancel", holder)
     for job in jobs:
         ok(home, "wait", job)
+
+
+def test_a_prefetched_tree_outlasts_the_trees_of_later_jobs(busy, run):
+    home, worker, _ = busy
+    (run.base / "sent").write_bytes(os.urandom(SIZE))
+    job = home.submit("--gpus", "1", "--data", run.base / "sent", "--", "true")
+    eventually(lambda: f"prefetched job {job}" in worker.log.read_text())
+    for _ in range(6):
+        (run.base / "other").write_bytes(os.urandom(SIZE))
+        ok(home, "wait", home.submit("--on", worker.name, "--data", run.base / "other", "--", "true"))
+    assert any("sent" in files for _, _, files in os.walk(worker.state() / "unpacked"))

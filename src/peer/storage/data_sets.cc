@@ -205,10 +205,10 @@ std::optional<artifact::UnpackedTrees::Usage> DataSets::usage() const {
   for (const JobId id : jobs_here(*state))
     if (const JobRecord* job = state->find_job(id); job == nullptr || job->description->checkpoint)
       return std::nullopt;
-  return artifact::UnpackedTrees::Usage{trees_in_use(*state), posix::awake_clock()};
+  return artifact::UnpackedTrees::Usage{trees_in_use(*state, Need::tidy), posix::awake_clock()};
 }
 
-std::set<artifact::Digest> DataSets::trees_in_use(const ClusterState& state) const {
+std::set<artifact::Digest> DataSets::trees_in_use(const ClusterState& state, Need need) const {
   std::set<artifact::Digest> trees;
   const auto jobs = jobs_here(state);
   for (const JobId id : jobs)
@@ -216,6 +216,8 @@ std::set<artifact::Digest> DataSets::trees_in_use(const ClusterState& state) con
       for (const ContentId& tree : trees_of(*job->description)) trees.insert(id_of_tree(tree));
   for (const JobId id : jobs)
     for (const ContentId& tree : deps_.input_pins.pinned_for(id)) trees.insert(id_of_tree(tree));
+  if (need != Need::room)
+    for (const auto& [pin, tree] : prefetched_) trees.insert(id_of_tree(tree));
   return trees;
 }
 
@@ -225,8 +227,9 @@ void DataSets::collect(Need need, std::function<void()> done, std::vector<Conten
   if (state == nullptr || !deps_.trees.is_restored() || !deps_.attempts.complete())
     return deps_.local.loop.post(std::move(done));
   // Returns those that are not whole any more.
-  auto work = [need, unwanted = std::move(unwanted), held = held_, in_use = trees_in_use(*state),
-               since = posix::awake_clock(), &store = deps_.store, &unpacked = deps_.unpacked] {
+  auto work = [need, unwanted = std::move(unwanted), held = held_,
+               in_use = trees_in_use(*state, need), since = posix::awake_clock(),
+               &store = deps_.store, &unpacked = deps_.unpacked] {
     const auto is_gone = [&](const artifact::Digest& tree) {
       const Result<bool> whole = need == Need::tidy ? true : store.is_whole(tree);
       return whole.ok() && !whole.value();

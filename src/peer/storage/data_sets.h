@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -71,6 +72,10 @@ class DataSets {
   void trim_caches(const attempt::CacheLimits& limits,
                    std::function<void(const Status&)> done = {});
 
+  /// The tree counts as in use, except for Need::room, until `pin` is released here.
+  void keep_prefetched(std::uint64_t pin, const ContentId& tree) { prefetched_.emplace(pin, tree); }
+  void release_prefetched(std::uint64_t pin) { prefetched_.erase(pin); }
+
   /// The unpacked trees that jobs on this peer may be using. Nothing if that is not known.
   std::optional<artifact::UnpackedTrees::Usage> usage() const;
 
@@ -79,11 +84,12 @@ class DataSets {
   void remove(const wire::HeldData& held, std::function<void(wire::DataSets)> told);
   void list_with_usage(std::function<void(wire::DataSets)> told);
   void remove_unused(std::function<void(wire::DataSets)> told);
-  std::set<artifact::Digest> trees_in_use(const ClusterState& state) const;
+  std::set<artifact::Digest> trees_in_use(const ClusterState& state, Need need) const;
   void save();
 
   Dependencies deps_;
   std::vector<wire::HeldData> held_;  ///< the one used last comes last
+  std::multimap<std::uint64_t, ContentId> prefetched_;
   Strand strand_;
   Strand cache_strand_;
   std::shared_ptr<std::atomic<bool>> interrupted_ = std::make_shared<std::atomic<bool>>(false);

@@ -33,6 +33,7 @@ JobPrefetch::JobPrefetch(const Dependencies& deps, const JobRecord& job, const P
     trees.push_back(job.tree_of(TaskId{}));
     tree_ = base_tree_of(job, TaskId{});
   }
+  for (const ContentId& tree : trees) deps_.storage.data().keep_prefetched(pin_, tree);
   std::erase_if(trees,
                 [&](const ContentId& tree) { return deps_.storage.trees().is_pinned(tree); });
   const PeerId home = job.submitter.peer;
@@ -52,6 +53,7 @@ void JobPrefetch::add_inputs() {
         inputs_.reset();
         if (!composed.ok()) return done_(composed.error());
         tree_ = composed.value().tree;
+        deps_.storage.data().keep_prefetched(pin_, tree_);
         unpack_environments();
       });
 }

@@ -28,7 +28,10 @@ class JobPrefetch {
   /// `done` is called once, possibly from here, and must not destroy the object.
   JobPrefetch(const Dependencies& deps, const JobRecord& job, const PeerView& self,
               std::function<void(const Status&)> done);
-  ~JobPrefetch() { deps_.storage.pulls().release(pin_); }
+  ~JobPrefetch() {
+    deps_.storage.pulls().release(pin_);
+    deps_.storage.data().release_prefetched(pin_);
+  }
   JobPrefetch(const JobPrefetch&) = delete;
   JobPrefetch& operator=(const JobPrefetch&) = delete;
 
