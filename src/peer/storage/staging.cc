@@ -331,18 +331,23 @@ void Staging::prepare(const Fence& fence, ContentId tree, Prepared done, Overlay
       Pool::Length::lengthy);
 }
 
-void Staging::unpack_ahead(const Ticket& ticket, ContentId tree, Overlay overlay, std::string whole,
-                           std::string directory, std::function<void()> done) {
+void Staging::unpack_ahead(const Ticket& ticket, DiskSpace disk, ContentId tree, Overlay overlay,
+                           std::string whole, std::string directory, std::function<void()> done) {
   pool_.submit(
       ticket,
       [tree = std::move(tree), overlay, whole = std::move(whole), directory = std::move(directory),
-       wanted = ticket.watch(), &unpacked = unpacked_, listings = listings_, layered = layered_] {
+       wanted = ticket.watch(), disk, &unpacked = unpacked_, listings = listings_,
+       layered = layered_] {
         const Result<artifact::Digest> id = digest_of_tree(tree);
         if (!id.ok() || unpacked.find(id.value(), directory)) return;
         const auto listing = listing_of(*listings, tree);
         if (!listing || !is_worth_unpacking(listing->manifest) ||
             choose_overlay(*listings, tree, overlay, whole) != Overlay::gladly)
           return;
+        std::uint64_t bytes = 0;
+        for (const artifact::TreeEntry& entry : listing->manifest.entries)
+          bytes += entry.size_bytes;
+        if (!disk.has_room_for_copy(bytes)) return;
         const auto placed = std::make_shared<artifact::Manifest>(listing->manifest);
         artifact::place_entries(placed->entries, directory);
         if (layered->on_similar({id.value(), directory}, *placed, std::nullopt)) return;

@@ -18,6 +18,7 @@
 #include "gpl/core/result.h"
 #include "gpl/core/time.h"
 #include "gpl/wire/client_message.h"
+#include "peer/base/disk_space.h"
 #include "peer/base/pool.h"
 
 namespace gpl::peer {
@@ -75,10 +76,10 @@ class Staging {
   void prepare(const Fence& fence, ContentId tree, Prepared done, Overlay overlay = Overlay::never,
                std::string whole = {}, Usage usage = {}, std::string directory = {},
                std::optional<ContentId> base = {});
-  /// Unpacks the pinned tree if `prepare` would use it as a lower layer. Errors are left for that
-  /// call to find. Dropping the ticket interrupts the work.
-  void unpack_ahead(const Ticket& ticket, ContentId tree, Overlay overlay, std::string whole,
-                    std::string directory, std::function<void()> done);
+  /// Unpacks the pinned tree if `prepare` would use it as a lower layer and `disk` has room to
+  /// spare. Errors are left for that call to find. Dropping the ticket interrupts the work.
+  void unpack_ahead(const Ticket& ticket, DiskSpace disk, ContentId tree, Overlay overlay,
+                    std::string whole, std::string directory, std::function<void()> done);
   /// The attempt ends before it begins: what is being staged, or was, is removed, and not told.
   void cancel(const Fence& fence);
 

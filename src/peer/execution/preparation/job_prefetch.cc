@@ -73,15 +73,11 @@ void JobPrefetch::unpack_environments() {
 }
 
 void JobPrefetch::unpack_tree() {
-  std::uint64_t bytes = 0;
-  for (const DataSet& set : job_->requirement.data)
-    if (set.kind == DataSet::Kind::folder || set.kind == DataSet::Kind::data)
-      bytes += set.size_bytes;
-  if (!deps_.allows_overlays || !deps_.storage.pulls().has_spare_room(bytes))
-    return done_(success());
+  if (!deps_.allows_overlays) return done_(success());
   const bool is_short = std::holds_alternative<Array>(job_->shape) || job_->spec.calls;
   deps_.storage.staging().unpack_ahead(
-      ticket_, tree_, is_short ? Staging::Overlay::unless_shared : Staging::Overlay::gladly,
+      ticket_, DiskSpace::of(deps_.local.state_folder), tree_,
+      is_short ? Staging::Overlay::unless_shared : Staging::Overlay::gladly,
       job_->checkpoint ? job_->checkpoint->folder : "", layout_of(job_->spec).directory,
       [this] { done_(success()); });
 }
