@@ -192,7 +192,7 @@ void JobPythons::unpack(const Ticket& ticket, const JobPython& python, const Con
              " has no Python.h. On Debian and Ubuntu, install python3-dev there\n";
   deps_.pool.ask(
       ticket,
-      [python, tree, base = base != nullptr ? base->python : "", ends = ends_,
+      [python, tree, base = base != nullptr ? base->python : "", wanted = ticket.watch(),
        &unpacked = deps_.unpacked]() -> Result<std::string> {
         std::error_code gone;
         const std::string interpreter =
@@ -202,7 +202,7 @@ void JobPythons::unpack(const Ticket& ticket, const JobPython& python, const Con
                                               " is no longer installed"};
         Result<std::string> root =
             unpacked.unpack(*artifact::Digest::from_bytes(tree), python_form(python, interpreter),
-                            [&] { return ends->load(); });
+                            [&] { return wanted.expired(); });
         // Only now, because macOS cannot rename a read-only directory.
         if (root.ok()) ::chmod(root.value().c_str(), 0500);
         return root;

@@ -49,6 +49,7 @@ class JobPythons {
   /// from the loop. `again`: as of JobTrees::bring.
   void find(const AttemptOrder& order, bool again, Told told);
   /// Requires that the tree is stored. Code::busy: it is being unpacked already.
+  /// Dropping the ticket interrupts the work.
   void unpack(const Ticket& ticket, const JobPython& python, const ContentId& tree,
               const Told& told);
   /// Requires that the tree is stored. Callbacks run in the order of the calls.
