@@ -10,7 +10,6 @@
 
 #include "gpl/attempt/device_ledger.h"
 #include "gpl/core/device_visibility.h"
-#include "gpl/posix/clock.h"
 #include "gpl/posix/process_info.h"
 
 namespace gpl::peer {
@@ -19,6 +18,8 @@ namespace {
 constexpr int max_process_ancestors = 64;
 /// Each published hold costs two log entries. The keeper waits for shorter ones to end.
 constexpr Duration min_published_hold = seconds(2);
+/// Holds that keep changing are published at this rate.
+constexpr Duration hold_refresh_interval = seconds(30);
 
 const std::string& reservation_name(const Accelerator& card) {
   return card.uuid.empty() ? card.id : card.uuid;
@@ -81,8 +82,6 @@ ForeignHolds find_foreign_holds(const std::vector<Accelerator>& cards,
   const Result<attempt::DeviceLedger> ledger = attempt::DeviceLedger::open();
   if (!ledger.ok() || ::realpath(state_directory.c_str(), keeper.data()) == nullptr) return found;
   for (DeviceHold& hold : ledger.value().holds(cards, keeper.data())) {
-    const Instant now = posix::wall_clock();
-    if (hold.since && *hold.since <= now && now - *hold.since < min_published_hold) continue;
     const DeviceChoice choice{hold.kind, hold.index, hold.slice};
     const Accelerator* card = find_device(cards, choice);
     if (card == nullptr || (!hold.slice.empty() && find_slice(*card, choice) == nullptr)) continue;
@@ -91,6 +90,21 @@ ForeignHolds find_foreign_holds(const std::vector<Accelerator>& cards,
     add_foreign_hold(std::move(hold), found[card->id]);
   }
   return found;
+}
+
+ForeignHolds ForeignHoldFilter::update(const ForeignHolds& found, Moment now) {
+  std::erase_if(cards_, [&](const auto& each) { return !found.contains(each.first); });
+  ForeignHolds published;
+  for (const auto& [device, holds] : found) {
+    Card& card = cards_.try_emplace(device, Card{now + min_published_hold, now}).first->second;
+    if (std::exchange(card.seen, holds) != holds) card.changed_at = now;
+    if (now >= std::min(card.due_at, card.changed_at + min_published_hold)) {
+      card.published = holds;
+      card.due_at = now + hold_refresh_interval;
+    }
+    if (!card.published.empty()) published[device] = card.published;
+  }
+  return published;
 }
 
 std::uint64_t foreign_gpu_bytes(const std::vector<probe::GpuProcess>& processes) {

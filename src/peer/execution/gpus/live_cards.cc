@@ -269,8 +269,9 @@ void LiveCards::attribute(Samples samples, const probe::GpuReadings& readings) {
         note_reservations(found.reserved);
         for (const auto& [device, sample] : found.samples)
           if (const Accelerator* card = card_with_id(watched_, device)) observe(*card, sample);
-        if (found.samples.empty() && found.foreign_holds == foreign_holds_) return;
-        foreign_holds_ = found.foreign_holds;
+        ForeignHolds holds = hold_filter_.update(found.foreign_holds, deps_.local.loop.now());
+        if (found.samples.empty() && holds == foreign_holds_) return;
+        foreign_holds_ = std::move(holds);
         publish();
       });
 }

@@ -126,6 +126,7 @@ class LiveCards {
   DeviceWatch watch_;
   std::map<std::string, Evidence> evidence_;
   std::set<std::string> assigned_;
+  ForeignHoldFilter hold_filter_;
   ForeignHolds foreign_holds_;
   std::vector<Accelerator> published_;
   std::vector<ProbeProblem> problems_;
