@@ -84,6 +84,15 @@ def test_only_processes_fill_a_card_whose_memory_the_kernel_uses(cluster, fields
     await_card(lab1, "busy", True)
 
 
+def test_a_process_that_cannot_be_traced_fills_such_a_card(cluster):
+    lab1 = gpu_node(cluster, 1)
+    change(lab1, {"name": "NVIDIA GH200 480GB"})
+    cluster.add(node=lab1)
+    await_card(lab1, "outside_bytes", 0)
+    change(lab1, {"processes": [{"pid": 1 << 23, "mem": 1 << 20}]})
+    await_card(lab1, "busy", True)
+
+
 def test_a_card_with_a_display_satisfies_its_nominal_size(cluster):
     lab1 = gpu_node(cluster, 3, memory_mib=16376)
     for card, used, display in zip(lab1.gpus.case["gpus"], [596, 4000, 596], ["Disabled", "Enabled", "Enabled"]):

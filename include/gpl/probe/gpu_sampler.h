@@ -36,6 +36,7 @@ struct GpuReadings {
   /// The driver's latest notice, such as an Xid or ECC error, and how many there have been.
   std::string last_event = {};
   std::uint64_t event_count = 0;
+  std::map<std::string, Duration> process_ages = {};  ///< of each list in `processes`
 };
 
 /// Measures cards in the background. No member, including the destructor, waits for a driver.

@@ -53,7 +53,8 @@ void sample_drm_card(const std::string& root, const Accelerator& card, SamplerTi
       store.set_fault(card.id, GpuFault{DeviceOutage::faulty, fault});
     }
     const GpuReading reading = sensors.read(posix::awake_clock());
-    if (reading.memory_used_bytes) store.set_processes(card.id, sensors.processes());
+    if (reading.memory_used_bytes)
+      store.set_processes(card.id, sensors.processes(), posix::boot_clock());
     if (!std::exchange(skips_reading, false)) store.record(card.id, reading, now);
   } while (stop.sleep(times.interval));
 }

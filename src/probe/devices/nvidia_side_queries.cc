@@ -60,8 +60,9 @@ NvidiaSideQueries::Usage NvidiaSideQueries::current_usage() const {
 }
 
 bool NvidiaSideQueries::list_processes(const Usage& usage) {
+  const Instant started_at = posix::boot_clock();
   if (usage.empty()) {
-    for (const Accelerator& card : cards_) store_.set_processes(card.id, std::nullopt);
+    for (const Accelerator& card : cards_) store_.set_processes(card.id, std::nullopt, started_at);
     return true;
   }
   NvidiaRun tool(options_, nvidia_process_query(), times_.interval, link_.stop);
@@ -69,7 +70,8 @@ bool NvidiaSideQueries::list_processes(const Usage& usage) {
   NvidiaProcesses processes = parse_nvidia_processes(text);
   const bool has_worked = !processes.empty() || (tool.exit_status() == 0 && text.empty());
   for (const Accelerator& card : cards_)
-    store_.set_processes(card.id, has_worked ? std::optional(processes[card.uuid]) : std::nullopt);
+    store_.set_processes(card.id, has_worked ? std::optional(processes[card.uuid]) : std::nullopt,
+                         started_at);
   return has_worked;
 }
 

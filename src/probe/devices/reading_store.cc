@@ -40,9 +40,11 @@ void ReadingStore::set_deadline(const std::string& device, Instant deadline) {
 }
 
 void ReadingStore::set_processes(const std::string& device,
-                                 std::optional<std::vector<GpuProcess>> processes) {
+                                 std::optional<std::vector<GpuProcess>> processes,
+                                 Instant listed_at) {
   const std::lock_guard lock(mutex_);
   entries_[device].processes = std::move(processes);
+  entries_[device].listed_at = listed_at;
 }
 
 void ReadingStore::record_event(std::string text) {
@@ -66,7 +68,10 @@ GpuReadings ReadingStore::latest(Instant now) const {
     if (!stale && entry.reading != GpuReading{}) {
       result.by_device.emplace(device, entry.reading);
       result.ages.emplace(device, now - entry.updated_at);
-      if (entry.processes) result.processes.emplace(device, *entry.processes);
+      if (entry.processes) {
+        result.processes.emplace(device, *entry.processes);
+        result.process_ages.emplace(device, now - entry.listed_at);
+      }
     } else if (entry.fault) {
       add_same(problems, device, entry.fault->reason);
     } else if (!entry.problem.empty()) {

@@ -26,7 +26,8 @@ class ReadingStore {
   /// does so even if the sampling thread is stuck in the driver.
   void set_deadline(const std::string& device, Instant deadline);
   /// Sets or clears the card's processes. They are reported only together with a recent reading.
-  void set_processes(const std::string& device, std::optional<std::vector<GpuProcess>> processes);
+  void set_processes(const std::string& device, std::optional<std::vector<GpuProcess>> processes,
+                     Instant listed_at);
   void record_event(std::string text);
   GpuReadings latest(Instant now) const;
 
@@ -38,6 +39,7 @@ class ReadingStore {
     std::optional<GpuFault> fault;
     std::optional<Instant> deadline;
     std::optional<std::vector<GpuProcess>> processes;
+    Instant listed_at;
   };
 
   const Duration max_age_;

@@ -226,13 +226,19 @@ void LiveCards::take(const probe::GpuReadings& readings) {
       observe_fault(card, fault->second);
     } else if (reading != readings.by_device.end() && age != readings.ages.end()) {
       std::optional<std::uint64_t> used_bytes = reading->second.memory_used_bytes;
-      // `attribute` fills in the amount.
-      if (*card.counts_processes)
-        used_bytes =
-            readings.processes.contains(card.id) ? std::optional<std::uint64_t>(0) : std::nullopt;
+      Duration sample_age = age->second;
+      if (*card.counts_processes) {
+        used_bytes.reset();
+        if (const auto list = readings.processes.find(card.id); list != readings.processes.end()) {
+          used_bytes = 0;
+          for (const probe::GpuProcess& process : list->second) *used_bytes += process.memory_bytes;
+          // The watch then knows whether the list could include a job that has ended.
+          sample_age = readings.process_ages.at(card.id);
+        }
+      }
       evidence.is_measured = used_bytes || !card.memory_used_bytes;
       if (std::exchange(evidence.fault, std::nullopt) && !card.usable) schedule_.request();
-      const Moment taken_at = now + milliseconds(-age->second.count_ms);
+      const Moment taken_at = now + milliseconds(-sample_age.count_ms);
       if (taken_at > evidence.sampled_at + reading_time_jitter)
         samples[card.id] = {.taken_at = taken_at, .used_bytes = used_bytes};
     }
@@ -255,9 +261,6 @@ void LiveCards::attribute(Samples samples, const probe::GpuReadings& readings) {
         for (auto& [device, sample] : samples) {
           sample.foreign_bytes = foreign_gpu_bytes(processes[device]);
           sample.lists_processes = can_attribute(processes[device]);
-          // The list is some seconds old, so its total could include a job that has ended.
-          if (sample.used_bytes && *card_with_id(cards, device)->counts_processes)
-            sample.used_bytes = sample.foreign_bytes;
         }
         Attributed found{std::move(samples), ReservedCards(cards)};
         if (!found.reserved.empty()) found.foreign_holds = find_foreign_holds(cards, directory);
