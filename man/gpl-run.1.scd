@@ -300,7 +300,8 @@ These options need a cluster. See *gpl-launcher*(5).
 
 *--start-timeout* _DUR_
 	Fail if the assigned machines are not all ready within _DUR_. The default is 5m, and starts
-	again while a machine is receiving its files. An explicit _DUR_ is not extended. The job counts
+	again while a machine is receiving the job's files, if all machines run gpl 0.4.0 or later
+	(feature level 5). An explicit _DUR_ is not extended. The job counts
 	as running meanwhile. After a tenth of _DUR_, and at most 30 seconds, it names the machines
 	that have not connected, unless _DUR_ is less than 10 seconds.
 

@@ -99,7 +99,8 @@ line and the closest known key. For size limits, see LIMITS in *gpl*(1).
 *prefetch* = *true*|*false*
 	Whether this worker fetches the files and environments of the GPU jobs that it will
 	probably run next, while its GPUs are busy. A machine with the role worker fetches only for
-	jobs that are assigned to it. Default: *true*.
+	jobs that are assigned to it. All machines must run gpl 0.4.0 or later (feature level 5).
+	Default: *true*.
 
 *max_cache_size* = "_SIZE_"
 	The size to which the job caches of all owners together are reduced every hour. See

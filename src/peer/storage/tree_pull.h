@@ -49,7 +49,7 @@ struct PullSite {
   /// Whether the peer must show the manifest before it is asked for chunks. Such a request names
   /// their hashes, which are enough to fetch them. Unset: no peer must.
   std::function<bool(PeerId peer, const ContentId& tree)> needs_proof = {};
-  /// Whether a background pull may take so many bytes.
+  /// Whether a background pull may use `bytes` of disk space.
   std::function<bool(std::uint64_t bytes)> has_spare_room = {};
 };
 
