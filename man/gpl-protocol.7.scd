@@ -601,11 +601,12 @@ below@5, with earlier@5)
 	Used between peers to learn which parts of a tree the receiver has. Response:
 	parts are.
 
-*37 ask transfers* (trees...)
+*37 ask transfers* (trees..., job?@5)
 	Asks which peers are fetching these trees from the receiver. Response: transfers.
-	A single empty ID asks whether the receiver itself is fetching files, other than by a
+	With _job_ and no trees, it asks whether the receiver itself is fetching that job's files,
+	other than by a
 	prefetch. One blank row means yes. A machine with the role worker may send only this form,
-	and only while it runs a node of a gang.
+	and only while it runs a node of that gang.
 
 *38 ask data* (action, tree, with usage@4, all unused@4)
 	Acts on the data sets of all reachable peers. Actions: list, remove, pin, unpin.

@@ -121,6 +121,21 @@ TEST_CASE("a tree is brought from the peer that is named, whole, and pinned unti
   CHECK(scene.owners().empty());
 }
 
+TEST_CASE("a pull counts only for the job that waits for it") {
+  Scene scene(patient, true);
+  FarPeer& holder = scene.peers.at(2);
+  scene.serve(holder);
+  int fetches = 0;
+  holder.answers = [&fetches, serve = holder.answers](std::uint32_t number,
+                                                      const wire::Question& asked) {
+    if (!std::holds_alternative<wire::FetchChunks>(asked) || ++fetches == 1) serve(number, asked);
+  };
+  scene.pulls->set_job(my_pin, JobId{1});
+  scene.bring(PeerId{2});
+  scene.until([&] { return scene.pulls->is_receiving(JobId{1}); });
+  CHECK_FALSE(scene.pulls->is_receiving(JobId{2}));
+}
+
 TEST_CASE("what is here is not fetched, and of a whole tree nobody is asked") {
   Scene scene;
   scene.serve(scene.peers.at(2));

@@ -80,9 +80,10 @@ struct AskParts {
   ContentId tree;
 };
 /// Who fetches these trees from the asked peer just now. Answered with Transfers.
-/// A single empty ID asks whether that peer itself is receiving files: one blank row means yes.
 struct AskTransfers {
   std::vector<ContentId> trees;
+  /// Asks instead whether that peer itself is receiving this job's files: one blank row means yes.
+  Hint<5, std::optional<JobId>> job = {};
 };
 /// Of all peers that can be reached. Answered with DataSets: those that were meant.
 struct AskData {

@@ -189,7 +189,10 @@ void RequestRouter::dispatch(ClientSession& session, const OpenQuestion& questio
           [&](const wire::AskTree& asked) { session.trees.look_for(question, asked); },
           [&](const wire::AskParts& asked) { session.trees.tell_parts(question, asked); },
           [&](const wire::AskTransfers& asked) {
-            session.answer(question, wire::Transfers{trees_context_.pulls.served(asked.trees)});
+            wire::Transfers found{trees_context_.pulls.served(asked.trees)};
+            if (*asked.job && trees_context_.pulls.is_receiving(**asked.job))
+              found.transfers.emplace_back();
+            session.answer(question, std::move(found));
           },
           [&](const wire::AskData& asked) { tell_data(data_context_, session, question, asked); },
           [&](const wire::FindEnvironment& asked) {

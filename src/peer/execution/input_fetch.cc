@@ -233,6 +233,7 @@ void InputFetch::pull_next() {
     // A download would not yield to other transfers.
     status.ok() || !deps_.prefetch_pin ? pull_next() : finish(status.error());
   };
+  deps_.pulls.set_job(pin_, id_);
   deps_.pulls.bring(next.tree, next.holder, pin_, ticket_.guard(pulled),
                     next.holder == deps_.local.identity.peer, {.is_output = true});
 }

@@ -32,6 +32,7 @@ std::uint64_t JobTrees::bring(const JobRecord& job, const std::vector<ContentId>
   const std::uint64_t client = deps_.pins.next_client();
   const PeerId home = job.submitter.peer;
   const bool is_alone = !lacking.empty() && deps_.replicated.state()->peers().size() == 1;
+  deps_.pulls.set_job(client, job.id);
   deps_.pulls.bring_all(
       lacking, home == deps_.local.identity.peer ? std::nullopt : std::optional(home), client,
       [this, id = job.id, lacking, client, done = std::move(done)](const Status& brought) {

@@ -34,6 +34,16 @@ bool TreePulls::is_urgent(const Awaited& awaited) const {
                              [&](const Waiter& each) { return !background_.contains(each.pin); });
 }
 
+bool TreePulls::is_receiving(JobId job) const {
+  const auto is_for_job = [&](const Waiter& each) {
+    return jobs_.contains(each.pin) && jobs_.at(each.pin) == job && !background_.contains(each.pin);
+  };
+  return std::ranges::any_of(pulls_, [&](const auto& each) {
+    return each.second.pull->is_progressing() &&
+           std::ranges::any_of(each.second.waiters, is_for_job);
+  });
+}
+
 void TreePulls::set_priorities() {
   if (background_.empty()) return;
   using Priority = TreePull::Priority;
@@ -77,6 +87,7 @@ void TreePulls::ended(const ContentId& tree, Status how) {
 
 void TreePulls::release(std::uint64_t pin) {
   background_.erase(pin);
+  jobs_.erase(pin);
   const auto trees = pinned_.extract(pin);
   if (trees.empty()) return;
   for (const ContentId& tree : trees.mapped()) {
@@ -106,13 +117,6 @@ void TreePulls::serves(const wire::Transfer& transfer) {
 
 std::vector<wire::Transfer> TreePulls::served(const std::vector<ContentId>& trees) const {
   std::vector<wire::Transfer> found;
-  if (trees == std::vector{ContentId()}) {
-    const auto is_receiving = [&](const auto& each) {
-      return each.second.pull->is_progressing() && is_urgent(each.second);
-    };
-    if (std::ranges::any_of(pulls_, is_receiving)) found.emplace_back();
-    return found;
-  }
   for (const auto& [transfer, at] : served_)
     if (site_.loop.now() - at <= served_lately &&
         std::find(trees.begin(), trees.end(), transfer.tree) != trees.end())

@@ -30,7 +30,12 @@ class TreePulls {
   std::uint64_t background_pin() { return *background_.insert(site_.pins.next_client()).first; }
   bool has_spare_room(std::uint64_t bytes) const { return site_.has_spare_room(bytes); }
 
-  /// The same for several, one after the other; told at once of none.
+  /// Records that the pin's pulls are for this job. The pin must be released.
+  void set_job(std::uint64_t pin, JobId job) { jobs_[pin] = job; }
+  /// Whether a pull for the job is making progress. Background pulls do not count.
+  bool is_receiving(JobId job) const;
+
+  /// As `bring`, for several, one after the other; told at once of none.
   void bring_all(std::vector<ContentId> trees, std::optional<PeerId> from, std::uint64_t pin,
                  Done done, bool only_here = false);
   /// As in wire::PartsAre; nothing when it is not being fetched.
@@ -38,7 +43,7 @@ class TreePulls {
 
   /// Another peer fetches from this one.
   void serves(const wire::Transfer& transfer);
-  /// Those of the last seconds. See wire::AskTransfers for an empty ID.
+  /// Those of the last seconds.
   std::vector<wire::Transfer> served(const std::vector<ContentId>& trees) const;
 
  private:
@@ -60,6 +65,7 @@ class TreePulls {
   std::map<ContentId, Awaited> pulls_;
   std::map<std::uint64_t, std::set<ContentId>> pinned_;  ///< by whom
   std::set<std::uint64_t> background_;
+  std::map<std::uint64_t, JobId> jobs_;  ///< by pin
   std::vector<std::pair<wire::Transfer, Moment>> served_;
   Ticket ticket_;
 };

@@ -44,7 +44,7 @@ unsigned audience_of(const T& request) {
                                WatchRoutes, WakeService, AskTasks>)
     return audience::users;
   else if constexpr (is_one_of<T, AskTransfers>)
-    return audience::users | (request.trees == std::vector{ContentId()} ? audience::worker : 0U);
+    return audience::users | (*request.job && request.trees.empty() ? audience::worker : 0U);
   else if constexpr (is_one_of<T, AskResults>)
     return audience::users | audience::worker;
   else if constexpr (is_one_of<T, OpenTunnel>)
@@ -152,7 +152,8 @@ bool is_needed_for(const ClusterState& state, const JobRecord& job, const wire::
            secrets->request == source_of_secrets(state, job).request;
   if (const auto* copy = std::get_if<wire::KeepCopy>(&request))
     return copy->request == job.request && takes_checkpoints(job) && copy->secrets.empty();
-  if (std::holds_alternative<wire::AskTransfers>(request)) return is_gang(*job.description);
+  if (const auto* transfers = std::get_if<wire::AskTransfers>(&request))
+    return *transfers->job == job.id && is_gang(*job.description);
   const auto* key = std::get_if<wire::AskGangKey>(&request);
   const PlacedTasks* first = key != nullptr ? state.find_placed(key->gang.attempt) : nullptr;
   const GangTry* gang = job.gang_at(first != nullptr ? first->tasks.front().first : TaskId{});

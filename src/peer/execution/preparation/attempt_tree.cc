@@ -136,6 +136,7 @@ void AttemptTree::pin(std::vector<ContentId> trees) {
     const auto pulled = [this, tree](const Status& status) {
       status.ok() ? finish(tree) : finish(status.error());
     };
+    deps_.pulls.set_job(pin_, id_);
     deps_.pulls.bring(tree, holder_ == deps_.local.identity.peer ? std::nullopt : holder_, pin_,
                       ticket_.guard(pulled), false,
                       {tree_of(*composition_->job, DataSet::Kind::task_files)});

@@ -42,7 +42,7 @@ void GangStarts::extend_if_receiving(PeerId late, JobId job, const Fence& node) 
     local_.tell("extending the start timeout of " + name_of_job(job) + " while " +
                 cluster_.names().of(peer) + " receives files");
   };
-  cluster_.far().ask_in_turn<wire::Transfers>({late}, wire::AskTransfers{{ContentId()}},
+  cluster_.far().ask_in_turn<wire::Transfers>({late}, wire::AskTransfers{{}, std::optional(job)},
                                               ticket_.guard(responded));
 }
 

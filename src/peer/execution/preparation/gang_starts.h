@@ -9,8 +9,8 @@
 namespace gpl::peer {
 
 /// Extends the default start timeout of this peer's gang nodes while another node is receiving
-/// files. A node restarts its timeout on SIGURG. That signal reaches isolated jobs and containers,
-/// and the nodes of older releases ignore it. Used on the loop's thread.
+/// the gang's files. A node restarts its timeout on SIGURG. That signal reaches isolated jobs and
+/// containers, and the nodes of older releases ignore it. Used on the loop's thread.
 class GangStarts {
  public:
   GangStarts(const LocalPeer& local, Cluster& cluster, KeeperLink& keeper);
