@@ -2348,7 +2348,7 @@ emulated architectures...@3, runtimes without cuda...@4, can mount@5)
 *accelerator* (id, kind, vendor, name, index, uuid, memory?, memory used?, unified memory,
 compute capability?, driver, pci, mig mode?, partitions..., usable, problems...,
 architecture@3, integrated@3, exclusive@3, outage@4, drained@4, outside bytes?@4, when
-busy@4, links...@4, has certain index@4)
+busy@4, links...@4, has certain index@4, foreign holds...@5, counts processes@5, has display@5)
 	Outages: none, faulty, unknown. Jobs wait for a card that has one. When busy: automatic,
 	wait, use. _Links_ rates the connection to each card by index; higher is better, and 0 is
 	unknown.
