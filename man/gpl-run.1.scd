@@ -101,7 +101,10 @@ warning. A default of the project does not.
 
 	A waiting job counts only if the stop would let it start. It does not count if it is
 	preemptible or over its quota, or lacks only CPUs or memory. No job is stopped or
-	preempted for a job whose *--worker-data* does not exist on the machine.
+	preempted for a job whose *--worker-data* or shared directory is unavailable on the
+	machine. This check needs gpl 0.4.0 on all machines (feature level 5), and does not
+	notice a missing program. A worker that isolates jobs checks only that the paths exist,
+	and not below private directories or symbolic links.
 
 *--grace* _DUR_
 	The time between SIGTERM and SIGKILL at the time limit, in a preemption and in a

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "gpl/core/fair_share.h"
+#include "gpl/core/path_checks.h"
 #include "scheduler_scene.h"
 
 TEST_SUITE("scheduler reservation") {
@@ -280,6 +282,40 @@ TEST_CASE("a session without a limit idles neither a card nor its owner's cap") 
       scene.pass();
       CHECK(scene.waits(small) == has_limit);
     }
+}
+
+TEST_CASE("a job reserves the machine with its data, not one that it could clear at once") {
+  Scene scene;
+  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
+  PeerOffer offer = machine(8, {24, 24});
+  const PeerId lacking = scene.add(offer);
+  JobDescription filler = for_cards(2);
+  filler.preemptible = true;
+  scene.submit(filler);
+  scene.pass();
+  const PeerId having = scene.add(offer);
+  const JobId running =
+      scene.run(for_cards(1), having, {1, 0, {{{AcceleratorKind::cuda, 0, ""}, {}}}, ""});
+  JobDescription job = for_cards(2);
+  job.spec.worker_data->emplace().push_back({"/data", ""});
+  const JobId waiter = scene.submit(job);
+  const JobsByPaths paths = paths_to_check(scene.state, lacking, scene.now());
+  REQUIRE(paths.size() == 1);
+  offer.path_checks->push_back({paths.begin()->first, true});
+  scene.report(lacking, offer);
+  CHECK(scene.pass().preemptions.empty());
+
+  scene.submit(for_cards(1));
+  CHECK(scene.pass().places.empty());
+  scene.end(running);
+  scene.pass();
+  CHECK(scene.where(waiter) == Names{"lab2"});
+
+  // A peer does not check the paths of a job that it could never run.
+  job.requirement.gpus = 3;
+  scene.submit(job);
+  scene.run(filler, scene.add(machine(8, {24, 24})), {1, 0, scene.claims(waiter), ""});
+  CHECK(paths_to_check(scene.state, PeerId{3}, scene.now()).empty());
 }
 
 }  // TEST_SUITE("scheduler reservation")

@@ -3,12 +3,14 @@
 #include <algorithm>
 #include <string_view>
 
+#include "core/place/room.h"
 #include "gpl/core/fair_share.h"
+#include "gpl/core/scheduler.h"
 
 namespace gpl {
 
-/// FNV-1a. Peers of different releases must agree on it. A directory's identity is left out,
-/// because it contains the time of submission.
+/// FNV-1a. Peers of different releases must agree on it. Of a directory's identity, only the
+/// first line with the inode counts, because the rest contains the time of submission.
 static std::uint64_t digest_of_paths(const JobRecord& job) {
   std::uint64_t digest = 0xcbf29ce484222325U;
   const auto add = [&](std::string_view text) {
@@ -18,7 +20,11 @@ static std::uint64_t digest_of_paths(const JobRecord& job) {
   };
   const JobSpec& spec = job.description->spec;
   for (const WorkerData& data : worker_data_of(spec)) add(data.path);
-  if (needs_shared_directory(spec)) add(spec.folder);
+  if (needs_shared_directory(spec)) {
+    const std::string_view identity = *(*spec.batch)->shared_directory;
+    add(spec.folder);
+    add(identity.substr(0, identity.find('\n')));
+  }
   return digest;
 }
 
@@ -32,10 +38,14 @@ JobsByPaths paths_to_check(const ClusterState& state, PeerId peer, Instant now) 
   JobsByPaths jobs;
   if (state.queues().empty() || std::ranges::none_of(state.placed_on(peer), is_stoppable))
     return jobs;
+  const PeerView idle = emptied(state.view_of(peer));
   for (const JobId id : queue_order(state, now, max_examined_jobs)) {
     const JobRecord& job = *state.find_job(id);
-    if (needs_files_on_worker(job.description->spec) && !*job.description->preemptible)
-      jobs.try_emplace(digest_of_paths(job), job.description);
+    if (!needs_files_on_worker(job.description->spec) || *job.description->preemptible) continue;
+    if (const std::uint64_t digest = digest_of_paths(job);
+        !jobs.contains(digest) &&
+        judge(asked_in_cluster(job.description->requirement), idle, now).will_fit())
+      jobs.emplace(digest, job.description);
     if (jobs.size() == max_checks) break;
   }
   return jobs;

@@ -99,7 +99,7 @@ class Lender {
   Lending lending_;
   std::function<void()> looked_;
   RuntimeChecks runtimes_{deps_.local.loop, deps_.pool, [this] { compose(); }};
-  PathChecker paths_{deps_.pool, [this] { tell(); }};
+  PathChecker paths_{deps_.local.loop, [this] { tell(); }};
   std::optional<PeerOffer> machine_;  ///< without its cards
   std::vector<EnvironmentVariable> job_variables_;
   std::optional<PeerOffer> probed_;

@@ -1,30 +1,42 @@
 #pragma once
 
+#include <cstdint>
 #include <functional>
+#include <future>
+#include <map>
 #include <utility>
 #include <vector>
 
 #include "gpl/core/cluster_state.h"
-#include "peer/base/pool.h"
+#include "gpl/posix/loop.h"
 
 namespace gpl::peer {
 
-/// Performs the checks of gpl/core/path_checks.h on the pool. Used on the loop's thread.
+/// Performs the checks of gpl/core/path_checks.h on detached threads, because a file server can
+/// hang. Used on the loop's thread.
 class PathChecker {
  public:
-  PathChecker(Pool& pool, std::function<void()> on_change)
-      : pool_(pool), on_change_(std::move(on_change)) {}
+  PathChecker(posix::Loop& loop, std::function<void()> on_change)
+      : loop_(loop), on_change_(std::move(on_change)) {}
 
-  /// Starts a round of checks, unless one is still running.
+  /// Starts a check for each set of paths that has none running.
   void poll(const ClusterState& state, PeerId self, bool isolates_jobs);
   const std::vector<PathCheck>& results() const { return results_; }
 
  private:
-  Pool& pool_;
+  struct Check {
+    std::future<bool> is_missing;
+    Moment deadline;  ///< from then on, the paths count as missing until the check returns
+  };
+
+  void collect();
+
+  posix::Loop& loop_;
   std::function<void()> on_change_;
   std::vector<PathCheck> results_;
-  bool is_checking_ = false;
-  Ticket ticket_;
+  std::vector<std::uint64_t> wanted_;  ///< digests
+  std::map<std::uint64_t, Check> running_;
+  posix::Timer collection_;
 };
 
 }  // namespace gpl::peer
