@@ -279,6 +279,8 @@ TEST_CASE("a session without a limit idles neither a card nor its owner's cap") 
       scene.pass();
       scene.submit(for_cards(2));
       const JobId small = scene.submit(for_cards(1));
+      CHECK(format_quota_wait(scene.state, *scene.state.find_job(small)).empty() ==
+            (!has_cap || !has_limit));
       scene.pass();
       CHECK(scene.waits(small) == has_limit);
     }

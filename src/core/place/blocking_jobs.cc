@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "core/place/explanation_parts.h"
+#include "core/place/quota_ledger.h"
 #include "core/place/room.h"
 #include "core/pool/pool_explanation.h"
 #include "gpl/core/fair_share.h"
@@ -19,6 +20,8 @@ std::optional<BlockingJob> find_reserving_job(const ClusterState& state, const J
   const std::string_view person = person_of(job);
   const ResourceAmounts caps = state.accounts().quota_of(person).caps;
   const ResourceAmounts used = state.accounts().use_of(person).regular;
+  const ResourceAmounts permanent =
+      caps == Quota{}.caps ? ResourceAmounts{} : permanent_uses(state)[person];
   Room room(state, peer);
   const PeerView drained = with_services_only(state, room);
   std::set<JobId> holders;  // at most one of each person
@@ -33,7 +36,8 @@ std::optional<BlockingJob> find_reserving_job(const ClusterState& state, const J
       continue;
     if (const ResourceAmounts demand = demand_of(*other.description);
         !earmark && person_of(other) == person && !*job.description->preemptible &&
-        fits_caps(caps, {}, demand) && !fits_caps(caps, used + demand, demand_of(*job.description)))
+        fits_caps(caps, permanent, demand) &&
+        !fits_caps(caps, used + demand, demand_of(*job.description)))
       earmark = BlockingJob{id, "the rest of " + format_person(person) +
                                     "'s quota is reserved for " + name_of_job(id)};
     const Requirement asked = asked_in_cluster(other.description->requirement);

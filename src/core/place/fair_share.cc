@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "core/place/exclusive_demand.h"
+#include "core/place/quota_ledger.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
 
@@ -116,7 +117,8 @@ std::string format_quota_wait(const ClusterState& state, const JobRecord& job) {
   const JobRecord& first = *state.find_job(queue->second.begin()->job);
   const ResourceAmounts ahead = least_demand_of(state, *first.description, first.refused_by);
   if (fits_caps(caps, {}, ahead) && !fits_caps(caps, used, ahead) &&
-      !fits_caps(caps, used + ahead, demand))
+      !fits_caps(caps, used + ahead, demand) &&
+      fits_caps(caps, permanent_uses(state)[person], ahead))
     return "the rest of " + quota + " is reserved for " + name_of_job(first.id);
   return "";
 }

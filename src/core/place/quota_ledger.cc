@@ -60,27 +60,26 @@ bool QuotaLedger::may_earmark(const JobRecord& job) const {
          state_.accounts().quota_of(person_of(job)).caps != Quota{}.caps;
 }
 
-ResourceAmounts QuotaLedger::permanent_use_of(std::string_view person) {
-  if (!permanent_) {
-    permanent_.emplace();
-    for (const PeerId peer : state_.peers())
-      for (const AttemptId id : state_.placed_on(peer)) {
-        const PlacedTasks& placed = *state_.find_placed(id);
-        const JobRecord& job = *state_.find_job(placed.job);
-        if (!is_service(*job.description) && !is_unlimited_session(state_, placed)) continue;
-        ResourceAmounts& use = (*permanent_)[person_of(job)];
-        use = use + amounts_of(placed.allocation);
-      }
-  }
-  return (*permanent_)[person];
+std::map<std::string_view, ResourceAmounts> permanent_uses(const ClusterState& state) {
+  std::map<std::string_view, ResourceAmounts> uses;
+  for (const PeerId peer : state.peers())
+    for (const AttemptId id : state.placed_on(peer)) {
+      const PlacedTasks& placed = *state.find_placed(id);
+      const JobRecord& job = *state.find_job(placed.job);
+      if (!is_service(*job.description) && !is_unlimited_session(state, placed)) continue;
+      ResourceAmounts& use = uses[person_of(job)];
+      use = use + amounts_of(placed.allocation);
+    }
+  return uses;
 }
 
 void QuotaLedger::earmark(const JobRecord& job) {
   if (!may_earmark(job)) return;
   const std::string_view person = person_of(job);
+  if (!permanent_) permanent_ = permanent_uses(state_);
   // A job that needs the part of a service or session must not block the others.
   const ResourceAmounts demand = least_demand_of(state_, *job.description, job.refused_by);
-  if (fits_caps(state_.accounts().quota_of(person).caps, permanent_use_of(person), demand))
+  if (fits_caps(state_.accounts().quota_of(person).caps, (*permanent_)[person], demand))
     earmarks_[std::string(person)] = {place_of(job), demand};
 }
 

@@ -10,6 +10,9 @@
 
 namespace gpl {
 
+/// What each person's services and unlimited sessions hold. Visits every assignment.
+std::map<std::string_view, ResourceAmounts> permanent_uses(const ClusterState& state);
+
 /// Each person's use during one pass, including the assignments that the state does not show yet.
 /// Must not outlive a change of the state.
 class QuotaLedger {
@@ -34,7 +37,6 @@ class QuotaLedger {
 
  private:
   CurrentUse planned_for(std::string_view person) const;
-  ResourceAmounts permanent_use_of(std::string_view person);
 
   const ClusterState& state_;
   Earmarks& earmarks_;

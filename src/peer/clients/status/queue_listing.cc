@@ -1,6 +1,8 @@
 #include "peer/clients/status/queue_listing.h"
 
 #include <algorithm>
+#include <map>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -57,8 +59,18 @@ class QueuePager {
     return request_.ended_within && page_.now - end <= *request_.ended_within;
   }
 
+  /// The check may visit every assignment, so similar jobs share its result.
+  bool waits_for_quota(const JobRecord& job) {
+    if (*job.description->requirement.is_exclusive) return !format_quota_wait(state_, job).empty();
+    const ResourceAmounts demand = demand_of(*job.description);
+    const auto [known, is_new] = quota_waits_.try_emplace(
+        std::make_tuple(queue_of(job), demand.gpus, demand.cpus, demand.memory_bytes));
+    if (is_new) known->second = !format_quota_wait(state_, job).empty();
+    return known->second;
+  }
+
   /// A cheap subset of `why_it_waits`, which examines every peer.
-  wire::QueueJob::Wait wait_of(const JobRecord& job) const {
+  wire::QueueJob::Wait wait_of(const JobRecord& job) {
     using Reason = wire::QueueJob::Wait;
     if (job.held) return Reason::held;
     if (*job.is_deferred) return Reason::start_time;
@@ -68,7 +80,7 @@ class QueuePager {
       return Reason::dependency;
     if (ready && !is_due(*ready, page_.now)) return Reason::start_time;
     if (state_.placings_left(job.id) == 0) return Reason::task_limit;
-    if (!format_quota_wait(state_, job).empty()) return Reason::quota;
+    if (waits_for_quota(job)) return Reason::quota;
     return first_in_queue_.empty() || first_in_queue_.front() == job.id ? Reason::resources
                                                                         : Reason::priority;
   }
@@ -213,6 +225,7 @@ class QueuePager {
   const std::function<std::string(PeerId)>& peer_name_;
   std::vector<JobId> first_in_queue_;
   std::optional<std::map<JobId, StartEstimate>> starts_;
+  std::map<std::tuple<QueueName, std::uint64_t, std::uint64_t, std::uint64_t>, bool> quota_waits_;
   wire::QueuePage page_;
   std::size_t cost_ = 0;
 };
