@@ -1498,8 +1498,8 @@ and *nearest*. For *reason*, *blocking_job* and *estimated_start_ms*, see *gpl-e
 Each element of *peers* has *peer*, *fits* (yes, soon or no), *report_age_ms*,
 *free_by_ms*, *reasons* and *placement*. Each reason has a stable *code*, such as
 framework_missing, framework_version, same_path or gpu_held, and *subject*, *asked*, *has*, *free*,
-*holder* and *text*. Unknown values are null. The value soon implies no time, and the
-table shows it as later.
+*holder* and *text*. Unknown values are null. In *fits*, soon means that the peer can run
+the job after a wait of any length. The table shows it as "later".
 
 ## With --dry-run
 

@@ -248,4 +248,13 @@ TEST_CASE("a new job asks for a processor even if it does not say so") {
   CHECK(explain_new(scene.state, {}, true, scene.now()).verdict == Verdict::waiting);
 }
 
+TEST_CASE("an array with several running tasks is not said to block its child") {
+  Explained scene({machine(8, {24, 24})});
+  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
+  JobDescription nested = for_cards(1);
+  nested.parent = scene.submit(array_of(2, for_cards(1)));
+  REQUIRE(scene.pass().places.size() == 2);
+  CHECK(scene.headline(scene.submit(nested)).find("neither can finish") == std::string::npos);
+}
+
 }  // TEST_SUITE("explain job")

@@ -24,6 +24,7 @@ def test_each_queued_job_gets_its_own_estimate(node):
     assert ", in about " in ok(node, "status", third)
     starts = shell_in(node.place)("squeue --start -h -o %S").split()
     assert len(set(starts) - {"N/A"}) == 2
+    assert shell_in(node.place)(f"squeue -h -j {third} -o %e")[0].isdigit()
 
 
 @pytest.mark.parametrize("option", ["--preemptible", "--gpu-idle-limit=1s"])

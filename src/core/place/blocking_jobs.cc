@@ -62,10 +62,13 @@ static std::vector<const PlacedTasks*> gpu_holding_ancestors(const ClusterState&
   for (int depth = 0; depth < max_depth; ++depth) {
     const JobRecord* parent = state.find_job(*child->description->parent);
     if (parent == nullptr || parent->id >= child->id) break;
+    child = parent;
+    // It is unknown which task submitted the job. The others may end and free their GPUs.
+    if (std::holds_alternative<Array>(parent->description->shape) && parent->under_way_count > 1)
+      continue;
     for (const AttemptId id : state.placed_of(parent->id))
       if (const PlacedTasks* placed = state.find_placed(id); !placed->allocation.devices.empty())
         found.push_back(placed);
-    child = parent;
   }
   return found;
 }

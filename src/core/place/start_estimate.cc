@@ -171,16 +171,23 @@ class Timetable {
     const std::size_t nodes = least_peers(job.description->shape);
     std::map<PeerId, std::pair<std::size_t, Allocation>> gaps;
     std::vector<PeerId> peers;
+    std::vector<PeerId> picked;
     work_ += machines_.size() / 4;
-    for (std::size_t i = 0; i < machines_.size() && peers.size() < nodes; ++i) {
+    for (std::size_t i = 0; i < machines_.size() && picked.size() < nodes; ++i) {
       if (among != nullptr && !among->contains(i)) continue;
-      if (std::optional<Allocation> gap = find_gap(machines_[i], job, asked, at))
-        gaps[peers.emplace_back(machines_[i].room.peer())] = {i, std::move(*gap)};
+      std::optional<Allocation> gap = find_gap(machines_[i], job, asked, at);
+      if (!gap) continue;
+      gaps[peers.emplace_back(machines_[i].room.peer())] = {i, std::move(*gap)};
+      if (peers.size() < nodes) continue;
+      if (work_ >= max_work) break;
+      work_ += peers.size() * nodes;
+      picked = pick_connected(state_, peers, nodes);
     }
-    if (peers.size() < nodes || pick_connected(state_, peers, nodes).size() < nodes)
-      return std::nullopt;
+    if (picked.size() < nodes) return std::nullopt;
     StartEstimate start{at};
-    for (auto& [peer, gap] : gaps) {
+    std::ranges::sort(picked);
+    for (const PeerId peer : picked) {
+      auto& gap = gaps.at(peer);
       start.peers.push_back(machines_[gap.first].idle.name);
       add(gap.first, {&job, at, end_after(job, at), std::move(gap.second)});
     }

@@ -204,8 +204,8 @@ PeerOffer Lender::offer_now() const {
   PeerOffer offer =
       apply_limits(*probed_, lending_, local_minute_of_day(posix::wall_clock()), is_draining());
   deps_.cards.keep_offered(offer.accelerators);
-  // A task on a locked card is paused until the cluster has recorded the lock, so it must be able
-  // to.
+  // A task on a locked card waits until the cluster has recorded the lock. An older cluster cannot
+  // record locks, so the offer omits them.
   if (const ClusterState* state = deps_.replicated.known_state();
       state == nullptr || state->feature_level() < decltype(Accelerator::foreign_holds)::added_in)
     for (Accelerator& card : offer.accelerators) card.foreign_holds->clear();

@@ -104,7 +104,9 @@ class QueuePager {
     entry.nodes = least_peers(description.shape);
     if (!job.has_ended()) entry.wait = wait_of(job);
     if (*request_.estimates_starts && job.waiting_count > 0) {
-      if (!starts_) starts_ = estimate_starts(state_, page_.now);
+      if (!starts_)
+        starts_ = estimate_starts(state_, page_.now,
+                                  request_.jobs.size() == 1 ? std::optional(job.id) : std::nullopt);
       if (starts_->contains(job.id)) entry.start->emplace() = starts_->at(job.id);
     }
     cost_ += entry.name.size() + entry.partition.size() + entry.account.size() +

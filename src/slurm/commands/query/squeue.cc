@@ -79,7 +79,8 @@ Result<int> squeue(const cli::ParsedOptions& options) {
   request.details = any_field_needs(layout.value().columns, JobField::Needs::details) ||
                     any_field_needs(keys.value(), JobField::Needs::details);
   const auto is_estimated = [&](const auto& use) {
-    return fields[use.field].letter == 'S' || fields[use.field].letter == 'Y';
+    const char letter = fields[use.field].letter;
+    return letter == 'S' || letter == 'Y' || letter == 'e';
   };
   request.estimates_starts = options.has("start") ||
                              std::ranges::any_of(layout.value().columns, is_estimated) ||
