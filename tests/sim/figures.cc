@@ -101,6 +101,8 @@ std::string_view name_of(Figure figure) {
       return "attempts run";
     case Figure::attempts_run_ahead:
       return "of them assigned ahead";
+    case Figure::early_releases:
+      return "early releases";
     case Figure::revocations:
       return "revocations";
     case Figure::copies_recorded:

@@ -61,6 +61,7 @@ enum class Figure : std::size_t {
   jobs_ended,
   attempts_run,
   attempts_run_ahead,
+  early_releases,
   revocations,
   copies_recorded,
   leases_over,

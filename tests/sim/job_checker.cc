@@ -62,6 +62,7 @@ void JobChecker::applied(const Command& command, const Applied& result, const Cl
   if (const auto* modify = std::get_if<command::Modify>(&command))
     descriptions_[modify->job].shape = state.find_job(modify->job)->description->shape;
   if (std::holds_alternative<command::Prune>(command)) pruned_ = true;
+  if (std::holds_alternative<command::FreeResources>(command)) world_.count(Figure::early_releases);
   if (const auto* copied = std::get_if<command::Copied>(&command)) check_copy(*copied, state);
   for (const auto id : result.placed) placed(id, state);
   world_.count(Figure::overlaps_reported, result.overlaps.size());
@@ -99,6 +100,7 @@ void JobChecker::placed(AttemptId id, const ClusterState& state) {
             world_.violate(name_of(id) + " has a task whose counterpart has not succeeded");
   }
   for (const auto other_id : state.placed_on(placed->peer)) {
+    if (*placed->freed || *state.find_placed(other_id)->freed) continue;
     const auto is_exclusive = [&](AttemptId each) {
       return *state.find_job(state.find_placed(each)->job)->description->requirement.is_exclusive;
     };

@@ -1,5 +1,6 @@
 // Cards that fill, fail and recover, and places that fail a job's tasks.
 
+#include <algorithm>
 #include <functional>
 #include <string>
 #include <utility>
@@ -20,7 +21,7 @@ class GpuLab {
   /// `fate`: how an attempt ends, by the number of its worker.
   using Fate = std::function<SimKeeper::End(std::size_t worker, const AttemptOrder&)>;
 
-  GpuLab(std::size_t workers, Trace::Mode trace, const Fate& fate)
+  GpuLab(std::size_t workers, Trace::Mode trace, const Fate& fate, bool has_slow_files = false)
       : stage(1, 1, trace, 0,
               [&](Setup& setup) {
                 setup.campaign = Campaign::fair_share;
@@ -30,7 +31,7 @@ class GpuLab {
                 setup.commands_run = true;
                 setup.upgrades = true;  // workers then report their results
                 setup.samples_cards = true;
-                setup.has_slow_files = false;
+                setup.has_slow_files = has_slow_files;
               }),
         operator_(stage.cluster()) {
     for (std::size_t number = 0; number < workers; ++number)
@@ -50,13 +51,19 @@ class GpuLab {
   }
 
   JobId submit(std::uint64_t tasks, int gpus, int cpus, std::uint32_t retries) {
+    JobDescription job;
+    job.shape = Array{{TaskId{0}, TaskId{tasks - 1}}, std::nullopt};
+    job.requirement.gpus = gpus;
+    job.requirement.cpus = cpus;
+    job.retries = retries;
+    return submit(std::move(job));
+  }
+
+  JobId submit(JobDescription job) {
     command::Submit submit;
     submit.request = {1, ++requests_};
+    submit.job = std::move(job);
     submit.job.spec.command = {"simulated"};
-    submit.job.shape = Array{{TaskId{0}, TaskId{tasks - 1}}, std::nullopt};
-    submit.job.requirement.gpus = gpus;
-    submit.job.requirement.cpus = cpus;
-    submit.job.retries = retries;
     submit.at = stage.machine(1).clock().wall();
     const JobId id = state().next_job();
     stage.cluster().machine(0).propose(std::move(submit));
@@ -185,6 +192,52 @@ Played change_memory_every_second(Trace::Mode trace) {
   return {lab.stage.failure(), figures};
 }
 
+Played stream_small_jobs(Trace::Mode trace) {
+  constexpr Duration max_wait = seconds(180);
+  Prng dice(1);
+  GpuLab lab(
+      3, trace,
+      [&](std::size_t, const AttemptOrder&) {
+        return SimKeeper::End{secs(1) * static_cast<Micros>(dice.between(5, 15)), Exited{0}};
+      },
+      true);
+  int large_jobs = 0;
+  Duration longest_wait;
+  for (int second = 0; second < 1800 && !lab.stage.failure(); ++second) {
+    int regular = 0, preemptible = 0;
+    for (const JobId id : lab.state().placeable()) {
+      const JobRecord& queued = *lab.state().find_job(id);
+      if (is_gang(*queued.description) || queued.description->requirement.gpus > 1)
+        longest_wait =
+            std::max(longest_wait, lab.stage.machine(1).clock().wall() - queued.submitted_at);
+      else
+        ++(*queued.description->preemptible ? preemptible : regular);
+    }
+    JobDescription job;
+    job.requirement.cpus = 1;
+    job.requirement.gpus = 1;
+    if (second % 100 == 50 && second < 1600) {
+      job.requirement.gpus = 2;
+      if (++large_jobs % 2 == 0) job.shape = Gang{2, ""};
+      lab.submit(job);
+    } else if (regular < 3 || preemptible < 2) {
+      job.preemptible = regular >= 3;
+      lab.submit(job);
+    }
+    lab.stage.run(secs(1));
+  }
+  const Figures& counts = lab.stage.world().figures();
+  const std::string figures = std::to_string(large_jobs) + " large jobs waited at most " +
+                              format_short(longest_wait) + ", " +
+                              std::to_string(counts.of(Figure::preemptions)) + " preemptions, " +
+                              std::to_string(counts.of(Figure::early_releases)) + " early releases";
+  lab.stage.expect(longest_wait > Duration{} && longest_wait < max_wait,
+                   "large jobs wait, but none starves: " + figures);
+  lab.stage.expect(counts.of(Figure::preemptions) > 0 && counts.of(Figure::early_releases) > 0,
+                   "jobs are preempted and cards are released early: " + figures);
+  return {lab.stage.failure(), figures};
+}
+
 }  // namespace
 
 std::vector<Scenario> gpu_scenarios() {
@@ -194,6 +247,7 @@ std::vector<Scenario> gpu_scenarios() {
            [](Trace::Mode mode) { return sweep_beside_a_bad_place(false, mode); }},
           {"sweep-that-fails-everywhere", fail_everywhere},
           {"sweep-that-fails-by-chance", fail_by_chance},
+          {"large-jobs-among-small-ones", stream_small_jobs},
           {"cards-fill-fail-and-recover", fill_fail_and_recover},
           {"gpu-memory-changes-every-second", change_memory_every_second}};
 }
