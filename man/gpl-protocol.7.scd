@@ -1490,14 +1490,12 @@ keeps@5, older was@5, older?@5)
 	Level 4. Unblocks up to _max jobs_ jobs whose begin time is not after _at_.
 
 *34 free resources* (placing, delay, at)
-	Level 5. All processes of the assignment are gone, but its results are not durable yet. Other
-	jobs may have its resources. Has no effect if the assignment has ended or shares a slot.
+	Level 5. All processes of the assignment are gone, but its results are not durable yet. Releases
+	its resources. Refused for a replica. Has no effect if the assignment has ended or shares a slot.
 
 *35 add gpu time* (peer, jobs: job=gpu time, at)
 	Level 5. Adds a *gpu time* for each of at most 1,024 jobs to its owner's account. Jobs that
 	did not run on _peer_ are ignored.
-
-*gpu time* (measured ms, busy ms)
 
 # FUNCTIONS
 
@@ -2185,6 +2183,8 @@ is deadlocked@4, blocking job@5, start?@5)
 *resource amounts* (gpus, cpus, memory)
 
 *current use* (regular, preemptible)
+
+*gpu time* (measured ms, busy ms)
 
 *person usage* (person, quota, use, queued jobs, gpu ms, cpu ms, decayed cost, gpu time@5)
 	_Decayed cost_ is the recent usage of *gpl-usage*(1), in CPU-milliseconds.

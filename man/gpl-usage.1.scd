@@ -22,8 +22,9 @@ can run it too.
 	is lost while its worker is down, the time that it did not run is refunded.
 
 *BUSY*
-	The mean load of the person's GPUs, or *-* if none was measured. Workers report it once
-	a minute. It leaves out shared cards, MIG slices, the time before a command has run for a
+	The mean utilization of the person's GPUs, or *-* if none was measured. Workers report it once
+	a minute and when a job ends.
+	It leaves out shared cards, MIG slices, the time before a command has run for a
 	few seconds, and the time before all machines ran gpl 0.4.0.
 
 *RECENT*
@@ -45,9 +46,10 @@ The cluster keeps the usage of 10,000 people. Beyond that, it drops the idle per
 a quota who has the least recent usage.
 
 A GPU job's resources are free, and are no longer charged, once its last process is gone. The
-job counts as running until its results are stored. A machine has at most two such attempts for
-each card. If the job failed, or its end allows other tasks to start, it keeps the resources for up
-to one second. Services keep them until the end, as do all jobs while a machine runs gpl 0.3.0.
+job counts as running until its results are stored. A machine does this for at most twice as many
+attempts as it has GPUs; further attempts keep their resources. So do services, failed tasks of
+arrays, calls that were assigned ahead, and all jobs while a machine runs gpl 0.3.0 or earlier.
+A job that failed, or whose end allows other tasks to start, keeps them for up to one second.
 
 A service counts for its owner. Under a rootless worker, a job that is submitted from
 inside another job counts for the worker's account. A MIG slice or a *--gpu-share* job

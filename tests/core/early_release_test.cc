@@ -36,11 +36,11 @@ struct SavingScene : Scene {
   }
 
   /// The job's process exits, and leaves files that are not durable yet.
-  Fence exit_unsaved(JobId job) {
+  Fence exit_unsaved(JobId job, int code = 0) {
     advance(0);
     REQUIRE(!waits(job));
     const Fence fence = first_attempt(state, state.placed_of(job).front());
-    worker.ended({fence, now(), Exited{0}, now()}, true);
+    worker.ended({fence, now(), Exited{code}, now()}, true);
     advance(50);
     return fence;
   }
@@ -72,6 +72,16 @@ TEST_CASE("the card stays held below level 5") {
   const JobId job = scene.submit(for_cards(1));
   scene.exit_unsaved(job);
   CHECK(scene.claims(job).size() == 1);
+}
+
+TEST_CASE("a card on which a task has failed gets no other before the outcome") {
+  for (const int code : {0, 1}) {
+    SavingScene scene;
+    const JobId job = scene.submit(array_of(3, for_cards(1)));
+    scene.exit_unsaved(job, code);
+    scene.advance(2000);
+    CHECK(scene.where(job).size() == (code == 0 ? 2 : 1));
+  }
 }
 
 TEST_CASE("a short save does not cost the next stage its turn") {

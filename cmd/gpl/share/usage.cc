@@ -28,7 +28,7 @@ The hours are totals of reserved resources, including running jobs. RECENT is
 the person's part of the cluster's recent usage. The person with the lowest
 RECENT for their SHARE goes first. GPUS, CPUS and MEMORY show the current use:
 2/4+1 means 2 in use under a cap of 4, and 1 more in preemptible jobs.
-BUSY is the part of the measured GPU-hours in which the GPUs computed.
+BUSY is the mean GPU utilization during the GPU-hours that were measured.
 )";
 
 std::string format_usage_hours(std::uint64_t ms) {

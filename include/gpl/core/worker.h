@@ -235,7 +235,7 @@ class Worker {
   void end(Moment now, const Fence& fence, Known& known, StopKind kind = StopKind::prompt);
   bool awaits_saving(const Fence& fence, Known& known, bool has_checkpoint);
   void free_resources(const WorkerView& view, const std::vector<AttemptId>& assignments);
-  bool is_only_saving(const PlacedTasks& placed) const;
+  bool is_only_saving(const PlacedTasks& placed, bool must_succeed) const;
   const PeerOffer& offer_for_log(const ClusterState& state);
   void report_self(const WorkerView& view);
   void report_ends(const WorkerView& view, const PlacedTasks& placed, std::vector<TasksEnd> ends,

@@ -28,8 +28,7 @@ Duration pause_before_trial(std::uint32_t suspicion, std::uint32_t trials) {
 
 bool is_at(const PlacedTasks& placed, const FailingPlace& place) {
   return placed.peer == place.peer &&
-         (place.device.empty() ||
-          std::ranges::count(cards_of(placed.allocation), place.device) > 0);
+         (place.device.empty() || std::ranges::count(cards_of(placed.granted()), place.device) > 0);
 }
 
 }  // namespace
@@ -56,7 +55,7 @@ Steering::Steering(const ClusterState& state, const JobRecord& job, Instant now)
   for (const AttemptId id : state.placed_of(job.id)) {
     const PlacedTasks* placed = assignments.emplace_back(state.find_placed(id));
     if (!state.find_peer(placed->peer)->down_at &&
-        !has_failed_at(*history, placed->peer, cards_of(placed->allocation)))
+        !has_failed_at(*history, placed->peer, cards_of(placed->granted())))
       working.insert(placed->peer);
   }
   if (working.empty()) return;

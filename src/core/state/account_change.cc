@@ -76,6 +76,7 @@ Status apply(State& state, const command::FreeResources& release, Effect& effect
   state.index.remove(placed);
   stop_charging(state, placed, ended_at);
   *placed.freed = std::exchange(placed.allocation, {});
+  if (placed.idleness->stage != GpuIdleness::Stage::stopping) placed.idleness = GpuIdleness{};
   state.index.add(placed);
   return success();
 }

@@ -18,7 +18,7 @@ constexpr std::ptrdiff_t max_unsaved_per_card = 2;
 }  // namespace
 
 /// Whether all tasks have run to their end, and the results of one are not durable yet.
-bool Worker::is_only_saving(const PlacedTasks& placed) const {
+bool Worker::is_only_saving(const PlacedTasks& placed, bool must_succeed) const {
   bool is_saving = false;
   for (const TaskRange& range : placed.tasks)
     for (TaskId task = range.first; task <= range.last; ++task.value) {
@@ -28,6 +28,7 @@ bool Worker::is_only_saving(const PlacedTasks& placed) const {
       if (!known.ended || !known.ended->started_at ||
           std::holds_alternative<Lost>(known.ended->outcome))
         return false;
+      if (must_succeed && known.ended->outcome != Outcome{Exited{0}}) return false;
       is_saving = is_saving || known.save == Known::Save::asked ||
                   (known.save == Known::Save::not_asked && known.left_something);
     }
@@ -48,8 +49,10 @@ void Worker::free_resources(const WorkerView& view, const std::vector<AttemptId>
     if (allowed <= 0) return;
     const PlacedTasks& placed = *state.find_placed(id);
     const JobDescription& job = *state.find_job(placed.job)->description;
+    // The scheduler must know of a failure before it gives the card to the array's next task.
+    const bool must_succeed = std::holds_alternative<Array>(job.shape) && !*placed.is_preempted;
     if (placed.allocation.devices.empty() || is_service(job) || !placed.slot.is_default() ||
-        state.count_behind(placed, 1) > 0 || !is_only_saving(placed))
+        state.count_behind(placed, 1) > 0 || !is_only_saving(placed, must_succeed))
       continue;
     const Fence last = placed.attempt_at(placed.tasks.back().last);
     const bool has_successor =

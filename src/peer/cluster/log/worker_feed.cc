@@ -21,6 +21,8 @@ bool is_routine(const ClusterState& state, const Command& command, const Applied
          std::holds_alternative<command::PlaceAhead>(command) ||
          std::holds_alternative<command::Start>(command) ||
          std::holds_alternative<command::Copied>(command) ||
+         std::holds_alternative<command::AddGpuTime>(command) ||
+         std::holds_alternative<command::FreeResources>(command) ||
          std::holds_alternative<command::Checkpoint>(command) ||
          std::holds_alternative<command::PeerUp>(command) ||
          std::holds_alternative<command::ChangeRoster>(command) ||
