@@ -163,7 +163,10 @@ def test_only_the_environment_of_a_running_job_survives_a_prune(lab, laptop):
     eventually(lambda: b"locked" in laptop("logs", job).stdout)
     write_files(laptop.work, {"uv.lock": LOCK + "# unused"})
     succeeds(laptop, "run", *LOCKED, "--", "show")
-    eventually(lambda: succeeds(lab[1], "data", "prune") and len(walk(lab[1].base, "complete")) == 1)
+    succeeds(laptop, "wait", "last")
+    succeeds(laptop, "run", "--on", "lab1", "--", "true")  # The worker has applied that end by now.
+    succeeds(lab[1], "data", "prune")
+    assert len(walk(lab[1].base, "complete")) == 1
     assert succeeds(laptop, "exec", job, "--", "show").stdout == "locked\n"
     succeeds(laptop, "cancel", job)
 

@@ -316,7 +316,10 @@ Execution::Execution(const LocalPeer& local, Cluster& cluster, Storage& storage,
           .attempt_folder = [this](const Fence& attempt) { return attempt_folder(attempt); },
           .pool = storage.pool()} {
   cluster.events().tick.subscribe(ticket_, [this] { preparation_.give_back_stranded(); });
-  cluster.events().job_ended.subscribe(ticket_, [this](JobId job) { watch_.forget(job); });
+  cluster.events().job_ended.subscribe(ticket_, [this](JobId job) {
+    watch_.forget(job);
+    preparation_.job_ended();
+  });
   cluster.events().job_forgotten.subscribe(ticket_, [this](JobId job) { watch_.forget(job); });
   results.store().emptied.subscribe(ticket_,
                                     [this](const Fence& attempt) { ended_.look_at(attempt); });

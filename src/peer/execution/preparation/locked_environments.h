@@ -30,13 +30,14 @@ class LockedEnvironments {
 
   /// Requires an unfinished job with a locked environment. Callbacks run in the order of the calls.
   void find(const JobRecord& job, const std::optional<Isolation>& isolation, Callback callback);
+  /// Stops protecting the environments that no job needs. A timer calls this too.
+  void release_pins();
 
  private:
   struct Pin {
     std::shared_ptr<attempt::JobCache> cache;
     std::map<JobId, Moment> needed_at;
   };
-  void release_pins();
 
   const LocalPeer& local_;
   ReplicatedState& replicated_;

@@ -59,6 +59,7 @@ class Preparation {
   explicit Preparation(Dependencies deps);
 
   void begin(TasksOrder order);
+  void job_ended() { locked_.release_pins(); }
   /// Nothing that was begun is started: the worker knows it no more, and could not stop it.
   void keeper_lost();
   /// A large tree is not brought and copied for nothing. False: it is with the keeper.
