@@ -24,6 +24,11 @@ struct DiskSpace {
   /// A second copy is accepted only if half as much again stays free, so that it is not deleted at
   /// once.
   bool has_room_for_copy(std::uint64_t bytes) const;
+  /// Running jobs need room too, so each step of a prefetch takes at most a quarter of the spare
+  /// space.
+  bool has_room_for_prefetch(std::uint64_t bytes) const {
+    return bytes <= free_bytes && has_room_for_copy(4 * bytes);
+  }
 };
 
 }  // namespace gpl::peer

@@ -347,7 +347,7 @@ void Staging::unpack_ahead(const Ticket& ticket, DiskSpace disk, ContentId tree,
         std::uint64_t bytes = 0;
         for (const artifact::TreeEntry& entry : listing->manifest.entries)
           bytes += entry.size_bytes;
-        if (!disk.has_room_for_copy(bytes)) return;
+        if (!disk.has_room_for_prefetch(bytes)) return;
         const auto placed = std::make_shared<artifact::Manifest>(listing->manifest);
         artifact::place_entries(placed->entries, directory);
         if (layered->on_similar({id.value(), directory}, *placed, std::nullopt)) return;

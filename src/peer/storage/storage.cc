@@ -46,7 +46,7 @@ Storage::Storage(const LocalPeer& local, Cluster& cluster, const auth::KeyPair& 
                                  const ContentId& tree) { return trees_.needs_proof(peer, tree); },
            .has_spare_room =
                [&local](std::uint64_t bytes) {
-                 return DiskSpace::of(local.state_folder).has_room_for_copy(bytes);
+                 return DiskSpace::of(local.state_folder).has_room_for_prefetch(bytes);
                }}),
       trees_({.local = local,
               .pool = pool_,
