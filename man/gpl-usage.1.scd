@@ -49,7 +49,8 @@ A GPU job's resources are free, and are no longer charged, once its last process
 job counts as running until its results are stored. A machine does this for at most twice as many
 attempts as it has GPUs; further attempts keep their resources. So do services, failed tasks of
 arrays, calls that were assigned ahead, and all jobs while a machine runs gpl 0.3.0 or earlier.
-A job that failed, or whose end allows other tasks to start, keeps them for up to one second.
+A job also keeps them for its own retry or requeue, for the next task of an array at its limit, and
+for a GPU job that depends on it, which would otherwise lose their turn.
 
 A service counts for its owner. Under a rootless worker, a job that is submitted from
 inside another job counts for the worker's account. A MIG slice or a *--gpu-share* job

@@ -84,13 +84,15 @@ TEST_CASE("a card on which a task has failed gets no other before the outcome") 
   }
 }
 
-TEST_CASE("a short save does not cost the next stage its turn") {
+TEST_CASE("a slow save does not cost the next stage its turn") {
   SavingScene scene;
   JobDescription stage = for_cards(1);
   stage.after.push_back({scene.submit(for_cards(1))});
   const JobId next = scene.submit(stage);
   scene.submit(for_cards(1));
-  scene.worker.saved(scene.exit_unsaved(JobId{1}));
+  const Fence first = scene.exit_unsaved(JobId{1});
+  scene.advance(60'000);
+  scene.worker.saved(first);
   scene.advance(0);
   CHECK(!scene.waits(next));
 }

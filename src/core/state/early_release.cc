@@ -9,11 +9,25 @@ namespace {
 
 /// Small results are durable by then, and so need no further log entry.
 constexpr Duration release_delay = milliseconds(20);
-/// The job's own next stage or attempt would lose its turn if the cards were free before it is
-/// queued.
-constexpr Duration successor_release_delay = seconds(1);
 /// Jobs must not produce results faster than the machine can store them.
 constexpr std::ptrdiff_t max_unsaved_per_card = 2;
+
+/// Whether the outcome lets more GPU work of this job or its pipeline start. That work would lose
+/// its turn to a later job if the cards were free first.
+bool has_gpu_successor(const ClusterState& state, const JobRecord& job, const Outcome& outcome) {
+  if (requests_requeue(outcome) || (job.description->retries > 0 && outcome != Outcome{Exited{0}}))
+    return true;
+  // The array's next task takes the cards, unless its limit is reached.
+  if (job.waiting_count > 0 && std::holds_alternative<Array>(job.description->shape))
+    return state.placings_left(job.id) == 0;
+  constexpr std::size_t max_examined = 1024;
+  return state.has_dependents(job.id) &&
+         std::ranges::any_of(state.off_the_queue(max_examined), [&](JobId id) {
+           const JobDescription& other = *state.find_job(id)->description;
+           return other.requirement.gpus > 0 &&
+                  std::ranges::count(other.after, job.id, &Dependency::job) > 0;
+         });
+}
 
 }  // namespace
 
@@ -55,17 +69,15 @@ void Worker::free_resources(const WorkerView& view, const std::vector<AttemptId>
         state.count_behind(placed, 1) > 0 || !is_only_saving(placed, must_succeed))
       continue;
     const Fence last = placed.attempt_at(placed.tasks.back().last);
-    const bool has_successor =
-        !*placed.is_preempted &&
-        (state.has_dependents(placed.job) || known_.at(last).ended->outcome != Outcome{Exited{0}} ||
-         state.placings_left(placed.job) == 0);
     std::optional<Moment>& since = rows_.at(placed.name).saves_since;
     if (!since) since = view.clocks.now;
-    if (const Moment due = *since + (has_successor ? successor_release_delay : release_delay);
-        view.clocks.now < due) {
+    if (const Moment due = *since + release_delay; view.clocks.now < due) {
       wake(due);
       continue;
     }
+    if (!*placed.is_preempted &&
+        has_gpu_successor(state, *state.find_job(placed.job), known_.at(last).ended->outcome))
+      continue;
     report(command::FreeResources{placed.name, delay_of(view, last), view.clocks.at});
     is_urgent_ = true;
     --allowed;
