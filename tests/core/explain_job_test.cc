@@ -33,7 +33,7 @@ TEST_CASE("a job that waits is told what for, how long, and how many are in fron
   CHECK(scene.headline(front) ==
         "waiting: lab2 can run it when job 1 ends (running 3m, at most 57m more)");
   CHECK(scene.headline(behind) ==
-        "waiting: lab2 can run it when job 1 ends (running 3m, at most 57m more); "
+        "waiting: lab2 can run it when job 1 ends (running 3m); "
         "1 job is ahead in the queue");
   CHECK(scene.verdict(behind) == Verdict::waiting);
   CHECK(scene.of(front).position == 1);
@@ -48,7 +48,7 @@ TEST_CASE("a job that waits for processors is told who has them, for how long an
   scene.submit(for_cpus(2));
   const JobId job = scene.submit(for_cpus(2));
   CHECK(scene.headline(job) ==
-        "waiting: lab1 can run it when job 1 ends (running 3m, at most 57m more); 1 job is ahead "
+        "waiting: lab1 can run it when job 1 ends (running 3m); 1 job is ahead "
         "in the queue");
   CHECK(scene.of(job).explanation.peers[0].fit.reasons[0].text ==
         "CPUs: 2 requested, 0 of 2 free (2 held by job 1 for 3m)");

@@ -46,6 +46,7 @@ def test_the_next_job_starts_before_the_results_are_durable(node, run):
             eventually(lambda: "sync" in trace.read_text(), 30, "that the results stall")
             eventually(started.exists, 30, "that the second job starts")
             assert node.job(first)["state"] == "running"
+            assert "saving results" in ok(node, "status", first) and "saving results" in ok(node, "explain", first)
         finally:
             tracer.kill()
     for job in (first, second):

@@ -71,7 +71,9 @@ std::string running_headline(const ClusterState& state, const JobRecord& job, In
     std::string text = !placed.begun ? "starting on " + peer.offer.name
                                      : "running on " + peer.offer.name + " for " +
                                            format_short(now - placed.begun->at);
-    if (!placed.cancelled.empty())
+    if (*placed.freed)
+      text += ", saving results";
+    else if (!placed.cancelled.empty())
       text += ", " + format_stop_cause(job, placed);
     else if (const std::string idleness = format_idleness(state, placed); !idleness.empty())
       text += ", " + idleness;
@@ -138,12 +140,12 @@ std::optional<Instant> held_since(const PeerAnswer& answer, const std::vector<Pe
 }
 
 std::string job_headline(const PeerAnswer& answer, const std::vector<PeerView>& views,
-                         Instant now) {
+                         bool is_first, Instant now) {
   std::vector<std::string> parts;
   const auto since = held_since(answer, views);
   if (since && !has(answer, ReasonCode::gpu_unusable))
     parts.push_back("running " + format_short(now - *since));
-  if (answer.fit.free_by && *answer.fit.free_by > now)
+  if (is_first && answer.fit.free_by && *answer.fit.free_by > now)
     parts.push_back("at most " + format_short(*answer.fit.free_by - now) + " more");
   const std::string times = joined(parts, ", ");
   return waiting_words(answer) + (times.empty() ? "" : " (" + times + ")");
@@ -254,8 +256,8 @@ void explain_waiting(const ClusterState& state, const JobRecord& job,
   } else if (is_gang(*job.description)) {
     explanation.headline += words_in_front(in_front);
   } else if (explanation.verdict == Verdict::waiting) {
-    explanation.headline =
-        job_headline(*soonest(explanation.peers), views, now) + words_in_front(in_front);
+    explanation.headline = job_headline(*soonest(explanation.peers), views, in_front == 0, now) +
+                           words_in_front(in_front);
   }
 }
 

@@ -137,6 +137,10 @@ void tell_placed(const ClusterState& state, const JobRecord& job, Instant now,
     if (!placed.begun) continue;
     summary.started_at = std::min(summary.started_at.value_or(placed.begun->at), placed.begun->at);
   }
+  const auto is_saving = [&](AttemptId id) { return state.find_placed(id)->freed->has_value(); };
+  if (summary.why.empty() && !places.empty() &&
+      std::ranges::all_of(state.placed_of(job.id), is_saving))
+    summary.why = "saving results";
   if (out_of_reach > 0 && std::holds_alternative<Array>(job.description->shape))
     summary.why += ", " + counted(out_of_reach, "task") + " affected";
   set_state(summary, summary.started_at ? JobState::running : JobState::starting);
