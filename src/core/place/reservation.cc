@@ -118,11 +118,15 @@ Duration guess_wait(const ClusterState& state, const JobDescription& waiting, Pe
 
 /// A job keeps its peers for at least as long as it had waited when it chose them. These periods
 /// double, so one of them outlasts the jobs there, and moving cannot starve the job.
-bool may_move_reservation(const KeptPeer& kept, Instant now) {
+bool may_move_reservation(const KeptPeer& kept, bool has_collected, Instant now) {
   // A gang that moved at once would take every machine that becomes free, and leave it idle.
   constexpr Duration min_gang_period = seconds(std::int64_t{6} * 3600);
-  const Duration period = std::max(kept.chosen_at - kept.waits_since,
-                                   kept.peers.size() > 1 ? min_gang_period : Duration{});
+  // Moving gives the collected resources to later jobs, at the cost of the owner's fair share.
+  constexpr Duration min_collecting_period = seconds(600);
+  const Duration period =
+      std::max(kept.chosen_at - kept.waits_since, kept.peers.size() > 1 ? min_gang_period
+                                                  : has_collected       ? min_collecting_period
+                                                                        : Duration{});
   return now > kept.examined_at && now - kept.chosen_at >= period;
 }
 
@@ -161,7 +165,11 @@ std::vector<PassAtWork::Opening> PassAtWork::openings_for(const JobRecord& recor
                                                           const Requirement& asked,
                                                           const KeptPeer& before) {
   const JobDescription& job = *record.description;
-  const bool may_move = may_move_reservation(before, now_);
+  const bool has_collected = std::ranges::any_of(search_.rooms(), [&](Room& room) {
+    return before.peers.contains(room.peer()) &&
+           (asked.gpus > 0 ? FreeCapacity(room.view(), {}).gpus() : room.free_cpus()) > 0;
+  });
+  const bool may_move = may_move_reservation(before, has_collected, now_);
   std::map<std::tuple<bool, bool, bool, Duration, bool, std::int64_t, std::uint64_t, std::size_t>,
            Opening>
       ranked;
