@@ -10,10 +10,8 @@
 #include "core/place/scheduler_pass.h"
 #include "core/state/state_change.h"
 #include "gpl/core/fair_share.h"
-#include "gpl/core/links.h"
 #include "gpl/core/path_checks.h"
 #include "gpl/core/service.h"
-#include "gpl/core/upgrade.h"
 
 namespace gpl {
 namespace {
@@ -64,17 +62,6 @@ std::optional<PeerView> without_preemptible(const ClusterState& state, const Job
       return load.holder == name;
     });
   }
-  return view;
-}
-
-/// The end of a job outside the cluster is unknown, so after a while it counts as a service.
-PeerView with_lasting_holds(const ClusterState& state, Room& room, Instant now) {
-  constexpr Duration max_wait = seconds(600);
-  PeerView view = with_services_only(state, room);
-  for (std::size_t card = 0; card < view.accelerators.size(); ++card)
-    for (const DeviceHold& hold : *room.view().accelerators[card].foreign_holds)
-      if (hold.since < now + milliseconds(-max_wait.count_ms))
-        view.accelerators[card].foreign_holds->push_back(hold);
   return view;
 }
 
@@ -156,46 +143,52 @@ bool Reservation::lets_beside(JobId job, const Allocation& allocation, Instant n
 
 void Reservation::note(JobId job, const Allocation& allocation) { hold(beside_, job, allocation); }
 
-bool PassAtWork::has_assigned(JobId job) const {
-  return std::ranges::count(places_, job, &command::Place::job) > 0 ||
-         std::ranges::count(gangs_, job, &command::PlaceGang::job) > 0;
+PeerView with_lasting_holds(const ClusterState& state, Room& room, Instant now) {
+  constexpr Duration max_wait = seconds(600);
+  PeerView view = with_services_only(state, room);
+  for (std::size_t card = 0; card < view.accelerators.size(); ++card)
+    for (const DeviceHold& hold : *room.view().accelerators[card].foreign_holds)
+      if (hold.since < now + milliseconds(-max_wait.count_ms))
+        view.accelerators[card].foreign_holds->push_back(hold);
+  return view;
 }
 
-std::vector<PassAtWork::Opening> PassAtWork::openings_for(const JobRecord& record,
-                                                          const Requirement& asked,
-                                                          const KeptPeer& before) {
+std::vector<Opening> find_openings(const ClusterState& state, Instant now, PassAtWork& work,
+                                   const JobRecord& record, const Requirement& asked,
+                                   const KeptPeer& before) {
   const JobDescription& job = *record.description;
-  const bool has_collected = std::ranges::any_of(search_.rooms(), [&](Room& room) {
+  const bool has_collected = std::ranges::any_of(work.search().rooms(), [&](Room& room) {
     return before.peers.contains(room.peer()) &&
            (asked.gpus > 0 ? FreeCapacity(room.view(), {}).gpus() : room.free_cpus()) > 0;
   });
-  const bool may_move = may_move_reservation(before, has_collected, now_);
+  const bool may_move = may_move_reservation(before, has_collected, now);
   std::map<std::tuple<bool, bool, bool, Duration, bool, std::int64_t, std::uint64_t, std::size_t>,
            Opening>
       ranked;
-  for (std::size_t number = 0; number < search_.rooms().size(); ++number) {
-    Room& room = search_.rooms()[number];
-    search_.count_check();
-    if (refuses(record, number, true)) continue;
-    const std::optional<PeerView> cleared = without_preemptible(*state_, record, room);
+  for (std::size_t number = 0; number < work.search().rooms().size(); ++number) {
+    Room& room = work.search().rooms()[number];
+    work.search().count_check();
+    if (work.refuses(record, number, true)) continue;
+    const std::optional<PeerView> cleared = without_preemptible(state, record, room);
     const PeerView& view = cleared ? *cleared : room.view();
-    const Fit fit = judge(asked, view, now_);
+    const Fit fit = judge(asked, view, now);
     if (!fit.will_fit()) continue;
-    if (fit.fits() && blocks_own_service(record, room, allocation_of(asked, *fit.placement, view)))
+    if (fit.fits() &&
+        work.blocks_own_service(record, room, allocation_of(asked, *fit.placement, view)))
       continue;
 
     const bool is_new = !before.peers.contains(room.peer());
     // A job that was admitted because it ends first has no known end until it has started.
     const auto free_by = !is_new && before.free_by ? before.free_by
-                         : fit.fits()              ? now_
+                         : fit.fits()              ? now
                                                    : fit.free_by;
-    const Duration wait = free_by ? std::max(*free_by, now_) - now_
-                                  : guess_wait(*state_, job, room.peer(), view, fit, now_);
+    const Duration wait = free_by ? std::max(*free_by, now) - now
+                                  : guess_wait(state, job, room.peer(), view, fit, now);
     // A guess competes with time limits only if jobs have come and gone there during the wait.
-    const bool is_doubtful = !free_by && wait >= now_ - before.waits_since;
+    const bool is_doubtful = !free_by && wait >= now - before.waits_since;
     const std::uint64_t free_memory =
         view.host.memory_bytes - std::min(view.host.memory_bytes, view.memory_held_bytes);
-    ranked[{lacks_paths(state_->find_peer(room.peer())->offer, record), is_new && !may_move,
+    ranked[{lacks_paths(state.find_peer(room.peer())->offer, record), is_new && !may_move,
             is_doubtful, wait, is_new, -room.free_cpus(), ~free_memory, number}] = {number,
                                                                                     free_by};
   }
@@ -203,53 +196,6 @@ std::vector<PassAtWork::Opening> PassAtWork::openings_for(const JobRecord& recor
   openings.reserve(ranked.size());
   for (const auto& [rank, opening] : ranked) openings.push_back(opening);
   return openings;
-}
-
-std::optional<KeptPeer> PassAtWork::reserve(const QueuePlace& place,
-                                            const std::optional<KeptPeer>& before) {
-  const JobRecord& record = *state_->find_job(place.job);
-  const JobDescription& job = *record.description;
-  if (!reservations_.empty()) return std::nullopt;
-  Wish& wish = wish_of(record);
-  if (wish.never_alone) return std::nullopt;
-
-  KeptPeer kept = before && before->job == place ? *before : KeptPeer{place, {}, {}};
-  if (kept.peers.empty() || has_assigned(record.id)) kept.start_waiting(now_);
-  const std::vector<Opening> openings = openings_for(record, wish.asked, kept);
-  kept.examined_at = now_;
-  kept.free_by = Instant{};
-  std::vector<PeerId> candidates;
-  for (const auto& [number, free_by] : openings) {
-    Room& room = search_.rooms()[number];
-    // Services, sessions and programs outside gpl may never release what they use.
-    search_.count_check();
-    if (!judge(wish.asked, with_lasting_holds(*state_, room, now_), now_).fits()) continue;
-    candidates.push_back(room.peer());
-    kept.free_by = kept.free_by && free_by ? std::max(kept.free_by, free_by) : std::nullopt;
-    if (candidates.size() < least_peers(job.shape)) continue;
-    const std::vector<PeerId> group = pick_connected(*state_, candidates, least_peers(job.shape));
-    if (group.size() < least_peers(job.shape)) continue;
-    if (std::set<PeerId> peers(group.begin(), group.end()); peers != kept.peers) {
-      has_moved_reservation_ = !kept.peers.empty();
-      kept.peers = std::move(peers);
-      kept.chosen_at = now_;
-    }
-    for (Room& each : search_.rooms())
-      if (kept.peers.contains(each.peer()))
-        reservations_.emplace_back(*state_, place, wish.asked, each.peer(), each.view(),
-                                   kept.free_by);
-    ledger_.earmark(record);
-    return kept;
-  }
-  // Other jobs with this requirement may still run on a peer that only this job must avoid.
-  const bool fits_lifetimes = std::ranges::all_of(search_.rooms(), [&](const Room& room) {
-    return has_time_for(state_->find_peer(room.peer())->offer, job.spec.time_limit, now_);
-  });
-  wish.never_alone = candidates.empty() && fits_lifetimes && record.refused_by.empty() &&
-                     record.builds->empty() && fixed_port_of(job) == 0 &&
-                     !*job.requirement.is_exclusive && job.services->empty() &&
-                     format_keeper_wait(*state_, job).empty();
-  return std::nullopt;
 }
 
 }  // namespace gpl

@@ -1,8 +1,12 @@
 #pragma once
 
+#include <cstddef>
 #include <optional>
+#include <vector>
 
+#include "core/place/room.h"
 #include "gpl/core/cluster_state.h"
+#include "gpl/core/scheduler.h"
 
 namespace gpl {
 
@@ -31,5 +35,20 @@ class Reservation {
   std::optional<Instant> free_by_;
   PeerView beside_;  ///< with nothing held but by jobs behind
 };
+
+/// A room that a waiting job could reserve.
+struct Opening {
+  std::size_t room = 0;
+  std::optional<Instant> free_by;
+};
+
+/// The best comes first. Those in `before` come first while the job must keep them.
+std::vector<Opening> find_openings(const ClusterState& state, Instant now, PassAtWork& work,
+                                   const JobRecord& record, const Requirement& asked,
+                                   const KeptPeer& before);
+
+/// Like `with_services_only`. The end of a job outside the cluster is unknown, so after a while it
+/// counts as a service.
+PeerView with_lasting_holds(const ClusterState& state, Room& room, Instant now);
 
 }  // namespace gpl

@@ -337,4 +337,57 @@ bool PassAtWork::is_impossible(const QueuePlace& place) {
   return missing > 0;
 }
 
+bool PassAtWork::has_assigned(JobId job) const {
+  return std::ranges::count(places_, job, &command::Place::job) > 0 ||
+         std::ranges::count(gangs_, job, &command::PlaceGang::job) > 0;
+}
+
+std::optional<KeptPeer> PassAtWork::reserve(const QueuePlace& place,
+                                            const std::optional<KeptPeer>& before) {
+  const JobRecord& record = *state_->find_job(place.job);
+  const JobDescription& job = *record.description;
+  if (!reservations_.empty()) return std::nullopt;
+  Wish& wish = wish_of(record);
+  if (wish.never_alone) return std::nullopt;
+
+  KeptPeer kept = before && before->job == place ? *before : KeptPeer{place, {}, {}};
+  if (kept.peers.empty() || has_assigned(record.id)) kept.start_waiting(now_);
+  const std::vector<Opening> openings =
+      find_openings(*state_, now_, *this, record, wish.asked, kept);
+  kept.examined_at = now_;
+  kept.free_by = Instant{};
+  std::vector<PeerId> candidates;
+  for (const auto& [number, free_by] : openings) {
+    Room& room = search_.rooms()[number];
+    // Services, sessions and programs outside gpl may never release what they use.
+    search_.count_check();
+    if (!judge(wish.asked, with_lasting_holds(*state_, room, now_), now_).fits()) continue;
+    candidates.push_back(room.peer());
+    kept.free_by = kept.free_by && free_by ? std::max(kept.free_by, free_by) : std::nullopt;
+    if (candidates.size() < least_peers(job.shape)) continue;
+    const std::vector<PeerId> group = pick_connected(*state_, candidates, least_peers(job.shape));
+    if (group.size() < least_peers(job.shape)) continue;
+    if (std::set<PeerId> peers(group.begin(), group.end()); peers != kept.peers) {
+      has_moved_reservation_ = !kept.peers.empty();
+      kept.peers = std::move(peers);
+      kept.chosen_at = now_;
+    }
+    for (Room& each : search_.rooms())
+      if (kept.peers.contains(each.peer()))
+        reservations_.emplace_back(*state_, place, wish.asked, each.peer(), each.view(),
+                                   kept.free_by);
+    ledger_.earmark(record);
+    return kept;
+  }
+  // Other jobs with this requirement may still run on a peer that only this job must avoid.
+  const bool fits_lifetimes = std::ranges::all_of(search_.rooms(), [&](const Room& room) {
+    return has_time_for(state_->find_peer(room.peer())->offer, job.spec.time_limit, now_);
+  });
+  wish.never_alone = candidates.empty() && fits_lifetimes && record.refused_by.empty() &&
+                     record.builds->empty() && fixed_port_of(job) == 0 &&
+                     !*job.requirement.is_exclusive && job.services->empty() &&
+                     format_keeper_wait(*state_, job).empty();
+  return std::nullopt;
+}
+
 }  // namespace gpl

@@ -68,6 +68,7 @@ class PassAtWork {
   std::optional<KeptPeer> reserve(const QueuePlace& job, const std::optional<KeptPeer>& before);
   bool has_moved_reservation() const { return has_moved_reservation_; }
   bool has_assigned(JobId job) const;
+  bool blocks_own_service(const JobRecord& job, Room& room, const Allocation& allocation);
   /// Whether too few peers could run the job even when idle. Requires one that is stuck.
   bool is_impossible(const QueuePlace& job);
   /// Another job is looked at whatever was until now.
@@ -110,15 +111,6 @@ class PassAtWork {
     TaskRange take_batch();
   };
 
-  /// A room that a waiting job could reserve.
-  struct Opening {
-    std::size_t room = 0;
-    std::optional<Instant> free_by;
-  };
-
-  /// The best comes first.
-  std::vector<Opening> openings_for(const JobRecord& record, const Requirement& asked,
-                                    const KeptPeer& before);
   Remaining remaining_of(const JobRecord& job);
   Look place_from(const JobRecord& job, Remaining& remaining, bool counts_checks);
   Wish& wish_of(const JobRecord& job, std::vector<AvoidedPlace> places);
@@ -126,7 +118,6 @@ class PassAtWork {
   bool may_look() const;
   Look look_at_gang(const JobRecord& job, const Gang& gang, Wish& wish);
   void keep_connected(std::vector<std::size_t>& rooms, std::size_t wanted) const;
-  bool blocks_own_service(const JobRecord& job, Room& room, const Allocation& allocation);
   bool lets(Wish& wish, std::size_t room, const JobRecord& job);
   std::uint64_t batch_of(const JobRecord& job, const Wish& wish) const;
   std::optional<std::size_t> find_room(Wish& wish, const JobRecord& job);
