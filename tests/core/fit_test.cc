@@ -318,7 +318,7 @@ TEST_CASE("a job gets the least capable of the devices that it could have") {
       const auto rank = [&](const DeviceChoice& choice) {
         return std::tuple(memory_of(peer, choice).value_or(0),
                           device_of(peer, choice).compute_capability.value_or(ComputeCapability{}),
-                          choice.index);
+                          asked.gpu_share ? 0 : choice.index);
       };
       return rank(a) < rank(b);
     };
