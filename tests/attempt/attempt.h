@@ -45,6 +45,8 @@ class Attempt {
  public:
   explicit Attempt(std::vector<std::string> argv, std::vector<int> locks = {},
                    const std::string& role = "") {
+    // This program adopts the guards of earlier tests' keepers, and `guard` must not find those.
+    REQUIRE(eventually(no_guard_is_left));
     gpl::posix::Pipe pipe = std::move(gpl::posix::make_pipe()).value();
     const gpl::posix::Fd null(::open("/dev/null", O_RDWR | O_CLOEXEC));
     gpl::attempt::Launch launch;
