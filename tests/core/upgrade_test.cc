@@ -168,6 +168,18 @@ TEST_CASE("a job avoids a keeper that does not support it, and waits if there is
   CHECK(places.front().placing.peer == lab2);
 }
 
+TEST_CASE("after an upgrade from level 1, new jobs suit a keeper that is not reported yet") {
+  Cluster cluster;
+  cluster.run(cluster.add(one_task()));
+  cluster.fine(command::SetFeatureLevel{newest, cluster.now()});
+  CHECK(common_job_level(cluster.state) == first_feature_level);
+  CHECK_FALSE(older_keeper_of(cluster.state, lab2));
+  command::PeerUp up = cluster.up(lab1);
+  up.offer.version = "0.4.0";
+  cluster.fine(up);
+  CHECK(common_job_level(cluster.state) == newest);
+}
+
 TEST_CASE("a restarted worker starts no task before it knows its machine") {
   Cluster cluster;
   cluster.run(cluster.add(one_task()));

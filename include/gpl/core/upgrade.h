@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "gpl/core/cluster_state.h"
@@ -15,6 +16,8 @@ namespace gpl {
 /// The highest level that this release and every peer in the state support, by their last reports.
 /// Unreachable peers count. A state without peers supports only its current level.
 FeatureLevel supported_level(const ClusterState& state);
+/// Returns the peer's keeper if it is, or may be, from an earlier release.
+std::optional<RetiringKeeper> older_keeper_of(const ClusterState& state, PeerId peer);
 /// The cluster's level, or that of its oldest keeper if that is lower.
 FeatureLevel common_job_level(const ClusterState& state);
 

@@ -23,10 +23,22 @@ FeatureLevel supported_level(const ClusterState& state) {
   return level;
 }
 
+std::optional<RetiringKeeper> older_keeper_of(const ClusterState& state, PeerId peer) {
+  const PeerOffer& offer = state.find_peer(peer)->offer;
+  if (*offer.retiring_keeper || !offer.version->empty() ||
+      state.feature_level() < decltype(offer.retiring_keeper)::added_in)
+    return *offer.retiring_keeper;
+  // The level has risen since this offer, which had no field for the keeper.
+  for (const AttemptId id : state.placed_on(peer))
+    if (state.find_job(state.find_placed(id)->job)->feature_level() == first_feature_level)
+      return RetiringKeeper{"0.1.0"};
+  return std::nullopt;
+}
+
 FeatureLevel common_job_level(const ClusterState& state) {
   FeatureLevel level = state.feature_level();
   for (const PeerId peer : state.peers())
-    if (const auto& keeper = *state.find_peer(peer)->offer.retiring_keeper)
+    if (const auto keeper = older_keeper_of(state, peer))
       level = std::min(level, keeper->feature_level);
   return level;
 }

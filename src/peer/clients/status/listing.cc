@@ -21,6 +21,7 @@
 #include "gpl/core/requeue.h"
 #include "gpl/core/session_edits.h"
 #include "gpl/core/text.h"
+#include "gpl/core/upgrade.h"
 #include "gpl/peer/offer.h"
 #include "gpl/wire/status_fields.h"
 #include "peer/clients/jobs/admission.h"
@@ -310,7 +311,7 @@ wire::PeerSummary summarise_peer(const ClusterState& state, PeerId id) {
   summary.memory_lent_bytes = peer.offer.host.memory_bytes;
   summary.version = *peer.offer.version;
   summary.feature_level = peer.offer.feature_level;
-  const std::optional<RetiringKeeper>& keeper = *peer.offer.retiring_keeper;
+  const std::optional<RetiringKeeper> keeper = older_keeper_of(state, id);
   summary.keeper_version = keeper ? keeper->version : *peer.offer.version;
   return summary;
 }
