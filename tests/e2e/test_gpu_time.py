@@ -34,6 +34,7 @@ def test_the_next_job_starts_before_the_results_are_durable(node, run):
     gate, started, trace = Gate(node.place), run.base / "started", run.base / "trace"
     first = node.submit("--gpus", "1", "--", "sh", "-c", f"{gate.wait}; seq 100000 > made")
     eventually(lambda: node.runs(first))
+    where = node.job(first)["where"]
     second = node.submit("--gpus", "1", "--", "touch", str(started))
     # The log uses fdatasync, so it continues.
     with subprocess.Popen(["strace", "-fo", trace, "-e", "trace=fsync,syncfs", "-e",
@@ -45,7 +46,7 @@ def test_the_next_job_starts_before_the_results_are_durable(node, run):
             gate.open()
             eventually(lambda: "sync" in trace.read_text(), 30, "that the results stall")
             eventually(started.exists, 30, "that the second job starts")
-            assert node.job(first)["state"] == "running"
+            assert (node.job(first)["state"], node.job(first)["where"]) == ("running", where)
             assert "saving results" in ok(node, "status", first) and "saving results" in ok(node, "explain", first)
         finally:
             tracer.kill()

@@ -33,7 +33,7 @@ class DeviceLedger {
   /// While this descriptor is open, systemd-tmpfiles skips this user's holds. Invalid on failure.
   posix::Fd protect_holds() const;
 
-  /// What is held of `devices`, by whomever. With `except_keeper`, the real path of a state
+  /// Returns all holds on `devices`. With `except_keeper`, the real path of a state
   /// directory, that keeper's holds are left out, and each holder's name includes its origin.
   std::vector<DeviceHold> holds(const std::vector<Accelerator>& devices,
                                 std::string_view except_keeper = {}) const;

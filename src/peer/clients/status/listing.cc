@@ -94,7 +94,7 @@ std::string place_words(const ClusterState& state, const PlacedTasks& placed) {
   // Who gives a peer up gives its attempts up, too.
   assert(peer != nullptr);
   std::string words = peer->offer.name;
-  for (const DeviceClaim& claim : state.holder_of(placed).allocation.devices)
+  for (const DeviceClaim& claim : state.holder_of(placed).granted().devices)
     words += " " + shown_name(claim.device, peer->offer.accelerators);
   return words;
 }
