@@ -189,6 +189,15 @@ void DataSets::remove(const wire::HeldData& held, std::function<void(wire::DataS
       });
 }
 
+void DataSets::keep_prefetched(std::uint64_t pin, const ContentId& tree) {
+  constexpr std::size_t max_recent_trees = 256;
+  prefetched_.emplace(pin, tree);
+  std::erase(recently_prefetched_, tree);
+  if (recently_prefetched_.size() == max_recent_trees)
+    recently_prefetched_.erase(recently_prefetched_.begin());
+  recently_prefetched_.push_back(tree);
+}
+
 std::set<JobId> DataSets::jobs_here(const ClusterState& state) const {
   std::set<JobId> jobs;
   for (const AttemptId id : state.placed_on(deps_.local.identity.peer))
@@ -245,8 +254,8 @@ void DataSets::collect(Need need, std::function<void()> done, std::vector<Conten
       for (const artifact::Digest& tree : in_use) (void)store.unpin({tree, "client-0"});
     }
     unpacked.sweep(since, [&](const artifact::Digest& tree, std::size_t newer) {
-      return !in_use.contains(tree) &&
-             (need == Need::room || newer >= most_unpacked || is_gone(tree));
+      return !in_use.contains(tree) && (need == Need::room || newer >= most_unpacked ||
+                                        std::ranges::count(ids, tree) > 0 || is_gone(tree));
     });
     std::set<ContentId> gone;
     for (const wire::HeldData& each : held)

@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "gpl/artifact/chunk_store.h"
@@ -73,8 +74,11 @@ class DataSets {
                    std::function<void(const Status&)> done = {});
 
   /// The tree counts as in use, except for Need::room, until `pin` is released here.
-  void keep_prefetched(std::uint64_t pin, const ContentId& tree) { prefetched_.emplace(pin, tree); }
+  void keep_prefetched(std::uint64_t pin, const ContentId& tree);
   void release_prefetched(std::uint64_t pin) { prefetched_.erase(pin); }
+  bool has_prefetched() const { return !recently_prefetched_.empty(); }
+  /// Deletes the released trees of recent prefetches, except for what a job or a pin needs.
+  void drop_prefetched() { collect(Need::limits, {}, std::exchange(recently_prefetched_, {})); }
 
   /// The unpacked trees that jobs on this peer may be using. Nothing if that is not known.
   std::optional<artifact::UnpackedTrees::Usage> usage() const;
@@ -90,6 +94,7 @@ class DataSets {
   Dependencies deps_;
   std::vector<wire::HeldData> held_;  ///< the one used last comes last
   std::multimap<std::uint64_t, ContentId> prefetched_;
+  std::vector<ContentId> recently_prefetched_;  ///< oldest first
   Strand strand_;
   Strand cache_strand_;
   std::shared_ptr<std::atomic<bool>> interrupted_ = std::make_shared<std::atomic<bool>>(false);

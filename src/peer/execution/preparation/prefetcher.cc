@@ -43,9 +43,15 @@ void Prefetcher::reconcile() {
   const ClusterState* state = deps_.replicated.known_state();
   const PeerId self = deps_.local.identity.peer;
   const Moment now = deps_.local.loop.now();
-  if (state == nullptr || state->feature_level() < prefetch_level || now < resumes_at_ ||
-      (!entries_.empty() && DiskSpace::of(deps_.local.state_folder).is_under_pressure()))
+  if (state == nullptr || state->feature_level() < prefetch_level || now < resumes_at_)
     return entries_.clear();
+  // The running jobs get the space back before they fill the disk.
+  if (DataSets& data = deps_.storage.data();
+      data.has_prefetched() && !DiskSpace::of(deps_.local.state_folder).has_room_for_copy(0)) {
+    entries_.clear();
+    resumes_at_ = now + prefetch_pause_after_eviction;
+    return data.drop_prefetched();
+  }
 
   std::vector<JobId> expected = likely_next_jobs(*state, self, posix::wall_clock());
   for (const AttemptId id : state->placed_on(self)) {
