@@ -29,8 +29,12 @@ def three(gpl):
 
 def test_the_peer_extends_the_default_timeout_while_files_arrive(three):
     first = three[0]
-    assert first("run", "--nodes", "3", "--", "true", timeout=60).returncode == 0
-    assert "extending the start timeout of job 1" in first.said()
+    # Progress counts whole chunks, and two that come from two peers can arrive together.
+    (first.work / "more").write_bytes(os.urandom(32_000_000))
+    with first.start("run", "--nodes", "3", "--", "true") as client:
+        eventually(lambda: "extending the start timeout of job 1" in first.said(), 60)
+        three[2].net.hub.run("tc", "qdisc", "del", "dev", three[2].host.port, "root", check=True)
+        assert client.wait(60) == 0, client.communicate()
 
 
 def test_a_node_restarts_its_timeout_on_the_peers_signal(three):
