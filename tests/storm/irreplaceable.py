@@ -3,6 +3,7 @@ import contextlib
 import dataclasses
 import json
 import shutil
+import threading
 import time
 
 from actors import GPULAYER_ERROR
@@ -12,6 +13,7 @@ from lab import PROGRAMS, wait_until
 
 # The file is sparse, and larger than any host's disk, so no peer takes a copy.
 UNMOVABLE_BYTES = 320 << 20
+_script_lock = threading.Lock()
 
 
 @dataclasses.dataclass
@@ -32,8 +34,13 @@ def _directory(lab, key):
 
 def _python(lab, host, *arguments):
     package = lab.insist(host, "python", "--path").output.decode().strip()
-    return host.run("-B", PROGRAMS / "calls.py", *arguments, program="/usr/bin/python3",
-                    cwd=_directory(lab, "calls"), env={"PYTHONPATH": package})
+    # In its own place, the script would take gpl's whole repository along as its project.
+    directory = _directory(lab, "calls")
+    with _script_lock:
+        if not (directory / "calls.py").exists():
+            shutil.copy(PROGRAMS / "calls.py", directory)
+    return host.run("-B", "calls.py", *arguments, program="/usr/bin/python3", cwd=directory,
+                    env={"PYTHONPATH": package})
 
 
 def _submit(round, script, *options):
