@@ -17,6 +17,7 @@ constexpr std::size_t head_bytes = 2;
 constexpr std::size_t most_plain_bytes = record_limit_bytes - record_tag_bytes;
 
 static_assert(tag_bytes == crypto_aead_chacha20poly1305_IETF_ABYTES);
+static_assert(tag_bytes == crypto_aead_aes256gcm_ABYTES);
 
 std::size_t count_records(std::size_t plain_bytes) {
   return (plain_bytes + most_plain_bytes - 1) / most_plain_bytes;
@@ -24,68 +25,87 @@ std::size_t count_records(std::size_t plain_bytes) {
 
 using Nonce = std::array<unsigned char, crypto_aead_chacha20poly1305_IETF_NPUBBYTES>;
 
-Nonce nonce_of(std::uint64_t number) {
+/// Four zero bytes and the number: little-endian for ChaChaPoly, big-endian for AESGCM (Noise
+/// sections 12.3 and 12.4).
+Nonce nonce_of(Cipher cipher, std::uint64_t number) {
   Nonce nonce{};
-  for (std::size_t i = 4; i < nonce.size(); ++i, number >>= 8U)
-    nonce[i] = static_cast<unsigned char>(number & 0xffU);
+  for (std::size_t i = 0; i < sizeof number; ++i, number >>= 8U)
+    nonce[cipher == Cipher::aes_gcm ? 11 - i : 4 + i] = static_cast<unsigned char>(number & 0xffU);
   return nonce;
 }
 
-/// ChaChaPoly as Noise has it (section 12.3): RFC 8439, the nonce as 4 zero bytes and 8 bytes,
-/// little-endian.
-void encrypt_with(const KeyBytes& key, std::uint64_t nonce, std::string_view associated,
-                  std::string_view plain, std::string& out) {
-  const Nonce number = nonce_of(nonce);
-  const std::size_t before = out.size();
-  out.resize(before + plain.size() + tag_bytes);
-  crypto_aead_chacha20poly1305_ietf_encrypt(octets(out) + before, nullptr, octets(plain),
-                                            plain.size(), octets(associated), associated.size(),
-                                            nullptr, number.data(), key.data());
+/// libsodium expands the AES key for each record, on its own aligned stack. That takes less time
+/// than ChaChaPoly's setup, so no expanded state is kept here.
+void encrypt_with(Cipher cipher, const KeyBytes& key, std::uint64_t nonce,
+                  std::string_view associated, std::string_view plain, char* out) {
+  const auto run = cipher == Cipher::aes_gcm ? crypto_aead_aes256gcm_encrypt
+                                             : crypto_aead_chacha20poly1305_ietf_encrypt;
+  const int failed = run(reinterpret_cast<unsigned char*>(out), nullptr, octets(plain),
+                         plain.size(), octets(associated), associated.size(), nullptr,
+                         nonce_of(cipher, nonce).data(), key.data());
+  assert(failed == 0);
 }
 
 }  // namespace
 
-CipherState::CipherState(const KeyBytes& key, std::uint64_t rekey_after)
-    : key_(key), rekey_after_(rekey_after) {
-  assert(rekey_after > 0);
+bool has_aes_gcm() {
+  need_sodium();
+  return crypto_aead_aes256gcm_is_available() != 0;
+}
+
+CipherState::CipherState(const KeyBytes& key, std::uint64_t rekey_after, Cipher cipher)
+    : cipher_(cipher), key_(key), rekey_after_(rekey_after) {
+  assert(rekey_after > 0 && (cipher != Cipher::aes_gcm || has_aes_gcm()));
 }
 CipherState::CipherState(CipherState&& from) noexcept
-    : key_(std::move(from.key_)),
+    : cipher_(from.cipher_),
+      key_(std::move(from.key_)),
       rekey_after_(std::exchange(from.rekey_after_, 0)),
       nonce_(from.nonce_) {}
 CipherState& CipherState::operator=(CipherState&& from) noexcept {
   if (this == &from) return *this;
+  cipher_ = from.cipher_;
   key_ = std::move(from.key_);
   rekey_after_ = std::exchange(from.rekey_after_, 0);
   nonce_ = from.nonce_;
   return *this;
 }
 
-void CipherState::encrypt(std::string_view associated, std::string_view plain, std::string& out) {
+void CipherState::encrypt(std::string_view associated, std::string_view plain, char* out) {
   assert(rekey_after_ > 0 && "it was moved from");
-  encrypt_with(key_, nonce_, associated, plain, out);
+  encrypt_with(cipher_, key_, nonce_, associated, plain, out);
   count();
 }
 
-bool CipherState::decrypt(std::string_view associated, std::string_view sealed, std::string& out) {
+bool CipherState::decrypt(std::string_view associated, std::string_view sealed, char* out) {
   assert(rekey_after_ > 0 && "it was moved from");
+  const auto run = cipher_ == Cipher::aes_gcm ? crypto_aead_aes256gcm_decrypt
+                                              : crypto_aead_chacha20poly1305_ietf_decrypt;
+  if (run(reinterpret_cast<unsigned char*>(out), nullptr, nullptr, octets(sealed), sealed.size(),
+          octets(associated), associated.size(), nonce_of(cipher_, nonce_).data(),
+          key_.data()) != 0)
+    return false;
+  count();
+  return true;
+}
+
+void CipherState::encrypt(std::string_view associated, std::string_view plain, std::string& out) {
+  const std::size_t before = out.size();
+  out.resize(before + plain.size() + tag_bytes);
+  encrypt(associated, plain, out.data() + before);
+}
+
+bool CipherState::decrypt(std::string_view associated, std::string_view sealed, std::string& out) {
   if (sealed.size() < tag_bytes) return false;
-  const Nonce number = nonce_of(nonce_);
   const std::size_t before = out.size();
   out.resize(before + sealed.size() - tag_bytes);
-  const bool genuine = crypto_aead_chacha20poly1305_ietf_decrypt(
-                           octets(out) + before, nullptr, nullptr, octets(sealed), sealed.size(),
-                           octets(associated), associated.size(), number.data(), key_.data()) == 0;
-  if (genuine) {
-    count();
-  } else {
-    out.resize(before);
-  }
+  const bool genuine = decrypt(associated, sealed, out.data() + before);
+  if (!genuine) out.resize(before);
   return genuine;
 }
 
 CipherState CipherState::split_off(std::uint64_t messages) {
-  CipherState part(key_, rekey_after_);
+  CipherState part(key_, rekey_after_, cipher_);
   part.nonce_ = nonce_;
   for (; messages > 0; --messages) count();
   return part;
@@ -95,8 +115,9 @@ CipherState CipherState::split_off(std::uint64_t messages) {
 void CipherState::count() {
   if (++nonce_ % rekey_after_ != 0) return;
   const KeyBytes zeros{};
-  std::string next;
-  encrypt_with(key_, std::numeric_limits<std::uint64_t>::max(), {}, text_of(zeros), next);
+  std::string next(zeros.size() + tag_bytes, '\0');
+  encrypt_with(cipher_, key_, std::numeric_limits<std::uint64_t>::max(), {}, text_of(zeros),
+               next.data());
   std::copy_n(octets(next), key_.size(), key_.begin());
   wipe(next);
 }

@@ -120,6 +120,10 @@ struct Handshake::State {
   bool handed_out = false;
   decltype(Call::trusts) trusts{};
   bool is_signed = false;
+  bool offers_aes_gcm = protocols.oldest == 1 && has_aes_gcm();
+
+  /// Both hellos are authenticated, as the prologue and in message 2, so nobody else can choose.
+  bool uses_aes_gcm() const { return offers_aes_gcm && hello->aes_gcm; }
 
   Status take_initiators_hello(std::string_view bytes);
   Status take_message_1(std::string_view bytes);
@@ -129,7 +133,8 @@ struct Handshake::State {
   Status take(std::string_view bytes);
 
   std::string encode_answer(HelloOutcome outcome) const {
-    return encode(Hello{static_cast<std::uint8_t>(outcome), protocols});
+    return encode(Hello{static_cast<std::uint8_t>(outcome), protocols,
+                        outcome == HelloOutcome::fine && uses_aes_gcm()});
   }
 };
 
@@ -150,7 +155,8 @@ Handshake Handshake::initiate(const Call& call) {
                                              .purpose = call.purpose,
                                              .stage = Stage::responders_hello});
   state->trusts = call.trusts;
-  state->prologue = encode(Hello{static_cast<std::uint8_t>(call.role), call.protocols});
+  state->prologue =
+      encode(Hello{static_cast<std::uint8_t>(call.role), call.protocols, state->offers_aes_gcm});
   state->noise.emplace(Side::initiator, state->prologue, psk.value(), state->own);
   state->out = state->prologue + state->noise->write({});
   return Handshake(std::move(state));
@@ -326,7 +332,11 @@ Established Handshake::established() {
   assert(complete() && !state_->handed_out);
   state_->handed_out = true;
   const TransportKeys keys = state_->noise->split();
-  Established made{.channel = {Sealer(keys.send), Opener(keys.receive)},
+  const Cipher cipher = state_->uses_aes_gcm() ? Cipher::aes_gcm : Cipher::chacha_poly;
+  const std::uint64_t rekey_after =
+      cipher == Cipher::aes_gcm ? aes_gcm_records_a_key : records_a_key;
+  Established made{.channel = {Sealer(keys.send, rekey_after, cipher),
+                               Opener(keys.receive, rekey_after, cipher)},
                    .remote_static = state_->noise->remote_static(),
                    .role = state_->role,
                    .purpose = state_->purpose,
@@ -339,7 +349,7 @@ Established Handshake::established() {
 std::string encode(const Hello& hello) {
   std::string bytes(magic);
   bytes += static_cast<char>(hello.word);
-  append_big_endian(bytes, hello.protocols.oldest);
+  append_big_endian(bytes, hello.aes_gcm ? std::uint16_t{0} : hello.protocols.oldest);
   append_big_endian(bytes, hello.protocols.newest);
   assert(bytes.size() == hello_bytes);
   return bytes;
@@ -352,6 +362,8 @@ std::optional<Hello> decode_hello(std::string_view bytes) {
   hello.word = static_cast<std::uint8_t>(bytes[magic.size()]);
   hello.protocols = {read_big_endian<std::uint16_t>(bytes, 4),
                      read_big_endian<std::uint16_t>(bytes, 6)};
+  hello.aes_gcm = hello.protocols.oldest == 0;
+  if (hello.aes_gcm) hello.protocols.oldest = 1;
   return hello;
 }
 

@@ -7,7 +7,7 @@
 // or "failed MESSAGE" and exits 1. Then "seal HEX" and "open HEX" are answered by "HEX", or
 // "failed".
 //
-// noise_tool channel KEY RECORDS: "seal" and "open" with a key and that many records a key.
+// noise_tool channel KEY RECORDS [aes]: "seal" and "open" with a key and that many records a key.
 
 #include <cstdio>
 #include <cstdlib>
@@ -79,11 +79,12 @@ int shake(Handshake handshake, const KeyPair& own) {
 
 int main(int argc, char** argv) {
   const std::string how = argc > 1 ? argv[1] : "";
-  if (how == "channel" && argc == 4) {
+  if (how == "channel" && argc >= 4) {
     const auto key = array_of<KeyBytes>(from_hex(argv[2]));
     const std::uint64_t records = std::strtoull(argv[3], nullptr, 10);
-    Sealer sealer(key, records);
-    Opener opener(key, records);
+    const Cipher cipher = argc > 4 ? Cipher::aes_gcm : Cipher::chacha_poly;
+    Sealer sealer(key, records, cipher);
+    Opener opener(key, records, cipher);
     return serve(sealer, opener);
   }
   std::string line;

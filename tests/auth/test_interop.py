@@ -2,6 +2,7 @@
 
 GPL_NOISE_TOOL is the path of noise_tool, which drives ours; tests/e2e/noise_peer.py is the other side.
 """
+import json
 import os
 import pathlib
 import subprocess
@@ -9,6 +10,7 @@ import sys
 
 import pytest
 from dissononce.exceptions.decrypt import DecryptFailedException
+from dissononce.extras.meta.protocol.factory import NoiseProtocolFactory
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 import noise_peer  # noqa: E402
@@ -109,6 +111,61 @@ def test_ours_responds(role, purpose):
         side = noise_peer.initiate(key_for(role), tool.exchange, purpose=purpose)
         assert tool.established == [role, str(purpose), "1", side.remote.hex(), side.own_static.hex()]
         talk(tool, side)
+
+
+@pytest.fixture
+def aes():
+    with Tool("initiate", "peer", noise_peer.LINK, key=CLUSTER) as tool:
+        if noise_peer.read_hello(tool.pending[:noise_peer.HELLO_BYTES])[1] != noise_peer.WITH_AES:
+            pytest.skip("libsodium has no AES-GCM on this CPU")
+
+
+@pytest.mark.parametrize(("ours", "theirs"), [(["respond"], noise_peer.initiate),
+                                              (["initiate", "peer", noise_peer.LINK], noise_peer.respond)])
+def test_aes_is_used_if_both_sides_have_it(aes, ours, theirs):
+    with Tool(*ours, key=CLUSTER) as tool:
+        side = theirs(CLUSTER, tool.exchange, protocols=noise_peer.WITH_AES)
+        assert side.aes
+        talk(tool, side)
+
+
+@pytest.mark.parametrize(("ours", "theirs"), [(["respond"], noise_peer.initiate),
+                                              (["initiate", "peer", noise_peer.LINK], noise_peer.respond)])
+def test_a_hello_that_loses_its_aes_flag_in_transit_ends_the_handshake(aes, ours, theirs):
+    with Tool(*ours, key=CLUSTER) as tool:
+        def exchange(data, size):
+            return tool.exchange(data[:5] + b"\1" + data[6:] if data.startswith(b"gpl") else data, size)
+
+        with pytest.raises(noise_peer.Refused):
+            theirs(CLUSTER, exchange, protocols=noise_peer.WITH_AES)
+        assert tool.failed
+
+
+def test_aes_keys_are_changed_after_the_same_record(aes):
+    key, text = os.urandom(32), os.urandom(500000)
+    with Tool("channel", key.hex(), 3, "aes") as tool:
+        records = noise_peer.Records.of_key(key, 3, aes=True).seal(text)
+        assert tool.ask("seal", text) == records
+        assert tool.ask("open", records) == text
+
+
+def test_aes_records_match_the_published_vector(aes):
+    """gpl uses AES-GCM only after the handshake, so dissononce derives the vector's transport keys."""
+    path = pathlib.Path(__file__).resolve().parents[1] / "cases" / "noise" / "aesgcm_published.json"
+    (vector,) = json.loads(path.read_text())["vectors"]
+    messages = [(bytes.fromhex(each["payload"]), bytes.fromhex(each["ciphertext"])) for each in vector["messages"]]
+    protocol = NoiseProtocolFactory().get_noise_protocol(vector["protocol_name"])
+    ephemeral = protocol.dh.generate_keypair(noise_peer.PrivateKey(bytes.fromhex(vector["init_ephemeral"])))
+    protocol.dh.generate_keypair = lambda: ephemeral
+    handshake = protocol.create_handshakestate()
+    handshake.initialize(protocol.pattern, True, bytes.fromhex(vector["init_prologue"]))
+    handshake.write_message(messages[0][0], bytearray())
+    for direction, state in enumerate(handshake.read_message(messages[1][1], bytearray())):
+        with Tool("channel", state._key.hex(), noise_peer.AES_RECORDS_A_KEY, "aes") as tool:
+            for payload, ciphertext in messages[2 + direction::2]:
+                record = len(ciphertext).to_bytes(2, "big") + ciphertext
+                assert tool.ask("seal", payload) == record
+                assert tool.ask("open", record) == payload
 
 
 def test_ours_refuses_another_key():

@@ -8,6 +8,7 @@ import struct
 from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
+from dissononce.cipher.aesgcm import AESGCMCipher
 from dissononce.cipher.chachapoly import ChaChaPolyCipher
 from dissononce.dh.keypair import KeyPair
 from dissononce.dh.x25519.x25519 import X25519DH
@@ -29,6 +30,8 @@ HELLO_BYTES, SIGNATURE_BYTES, TAG_BYTES = 8, 64, 16
 MESSAGE_1_BYTES, MESSAGE_2_BYTES = 48, 168
 RECORD_LIMIT = 65535
 RECORDS_A_KEY = 1 << 20
+AES_RECORDS_A_KEY = 1 << 16
+WITH_AES = (0, 1)  # the protocol range that offers or accepts AES-GCM
 SIGNED = b"gpl-peer-static-1"
 PSK0 = PSKPatternModifier(0)
 
@@ -113,7 +116,7 @@ def read_hello(data):
 
 def newest_common(one, other):
     newest = min(one[1], other[1])
-    return newest if newest >= max(one[0], other[0]) else None
+    return newest if newest >= max(1, one[0], other[0]) else None
 
 
 class Records:
@@ -123,8 +126,8 @@ class Records:
         self.state, self.records_a_key, self.count = state, records_a_key, 0
 
     @classmethod
-    def of_key(cls, key, records_a_key):
-        state = CipherState(ChaChaPolyCipher())
+    def of_key(cls, key, records_a_key, aes=False):
+        state = CipherState(AESGCMCipher() if aes else ChaChaPolyCipher())
         state.initialize_key(key)
         return cls(state, records_a_key)
 
@@ -184,8 +187,10 @@ class _Side:
         self.states = self.noise.read_message(message, payload)
         return bytes(payload)
 
-    def established(self, initiator):
-        first, second = (Records(state) for state in self.states)
+    def established(self, initiator, theirs):
+        self.aes = self.protocols[0] == theirs[0] == 0
+        first, second = (Records.of_key(state._key, AES_RECORDS_A_KEY, aes=True) if self.aes else Records(state)
+                         for state in self.states)
         self.sends, self.receives = (first, second) if initiator else (second, first)
         self.remote = self.noise.rs.data
 
@@ -211,7 +216,7 @@ def initiate(key, exchange, role=None, purpose=CLIENT, protocols=(1, 1), signatu
     elif role == "member":
         payload += bytes(SIGNATURE_BYTES)
     exchange(side.write(payload), 0)
-    side.established(True)
+    side.established(True, theirs)
     return side
 
 
@@ -229,12 +234,12 @@ def respond(key, exchange, protocols=(1, 1), signature=None):
     side.role = {number: role for role, number in ROLES.items()}[number]
     side.begin(False, first, side.role)
     side.read(message)
-    own = hello(FINE, protocols)
+    own = hello(FINE, protocols if theirs[0] == 0 else (max(1, protocols[0]), protocols[1]))
     signed = signature if signature is not None else key.sign(side.own_static)
     size = 48 + 1 + TAG_BYTES + (SIGNATURE_BYTES if side.role == "peer" else 0)
     said = side.read(exchange(own + side.write(own + signed), size))
     side.purpose = said[0]
     if side.role == "peer":
         key.check(side.noise.rs.data, said[1:])
-    side.established(False)
+    side.established(False, theirs)
     return side

@@ -19,13 +19,20 @@ namespace gpl::auth {
 inline constexpr std::size_t record_limit_bytes = 65535;
 inline constexpr std::size_t record_tag_bytes = 16;
 inline constexpr std::uint64_t records_a_key = std::uint64_t{1} << 20U;
+/// GCM's security margin shrinks with the square of the data under one key. This limits that data
+/// to 4 GiB, about a hundredth of what TLS 1.3 allows (RFC 8446, section 5.5).
+inline constexpr std::uint64_t aes_gcm_records_a_key = std::uint64_t{1} << 16U;
 
-/// Noise's CipherState (section 5.1) with ChaChaPoly: a key and the number of the next message. The
+enum class Cipher { chacha_poly, aes_gcm };
+/// Whether this CPU and this build of libsodium support Cipher::aes_gcm.
+bool has_aes_gcm();
+
+/// Noise's CipherState (section 5.1): a key and the number of the next message. The
 /// key is in one place at a time, since nothing else may be sealed with its nonces: what was moved
 /// from can only be dropped.
 class CipherState {
  public:
-  explicit CipherState(const KeyBytes& key, std::uint64_t rekey_after);
+  CipherState(const KeyBytes& key, std::uint64_t rekey_after, Cipher cipher = Cipher::chacha_poly);
   CipherState(CipherState&& from) noexcept;
   CipherState& operator=(CipherState&& from) noexcept;
 
@@ -33,12 +40,16 @@ class CipherState {
   void encrypt(std::string_view associated, std::string_view plain, std::string& out);
   /// Appends to `out`. False, and nothing appended: it was not encrypted so.
   bool decrypt(std::string_view associated, std::string_view sealed, std::string& out);
+  /// These write to memory that has room for the result.
+  void encrypt(std::string_view associated, std::string_view plain, char* out);
+  bool decrypt(std::string_view associated, std::string_view sealed, char* out);
   /// Returns a state for the next `messages`, which this one skips. It must be used for no more.
   CipherState split_off(std::uint64_t messages);
 
  private:
   void count();
 
+  Cipher cipher_;
   SecretKey key_;
   std::uint64_t rekey_after_;  ///< 0: moved from
   std::uint64_t nonce_ = 0;
@@ -47,8 +58,9 @@ class CipherState {
 /// The sending half.
 class Sealer {
  public:
-  explicit Sealer(const KeyBytes& key, std::uint64_t rekey_after = records_a_key)
-      : cipher_(key, rekey_after) {}
+  explicit Sealer(const KeyBytes& key, std::uint64_t rekey_after = records_a_key,
+                  Cipher cipher = Cipher::chacha_poly)
+      : cipher_(key, rekey_after, cipher) {}
   /// Appends records that hold `plain` to `out`: as few as possible. Nothing for nothing.
   void seal(std::string_view plain, std::string& out);
   /// Returns a sealer for one call of `seal` with this many bytes, which may run on another thread.
@@ -65,8 +77,9 @@ class Sealer {
 /// The receiving half.
 class Opener {
  public:
-  explicit Opener(const KeyBytes& key, std::uint64_t rekey_after = records_a_key)
-      : cipher_(key, rekey_after) {}
+  explicit Opener(const KeyBytes& key, std::uint64_t rekey_after = records_a_key,
+                  Cipher cipher = Cipher::chacha_poly)
+      : cipher_(key, rekey_after, cipher) {}
   /// Takes the next bytes of the stream, in pieces of any size; appends to `plain` what whole
   /// records hold. It keeps what is not a whole record, at most one. Code::denied when a record was
   /// changed, left out or doubled, Code::invalid for one that is too short; the same ever after.

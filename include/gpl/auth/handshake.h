@@ -121,6 +121,9 @@ enum class HelloOutcome : std::uint8_t {
 struct Hello {
   std::uint8_t word = 0;  ///< the initiator's Role, the responder's HelloOutcome
   ProtocolRange protocols;
+  /// The initiator offers AES-GCM for the records, or the responder accepts that offer. It is sent
+  /// as the oldest protocol 0 in place of 1, which makes no difference to releases up to 0.3.0.
+  bool aes_gcm = false;
 };
 
 std::string encode(const Hello& hello);
