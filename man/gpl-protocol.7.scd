@@ -224,6 +224,10 @@ hello is the Noise prologue. The messages have no length prefixes, because their
 are fixed. The initiator sends its hello and message 1 without waiting for a response.
 Both sides continue with the newest protocol that they have in common.
 
+An oldest protocol of 0 stands for 1 and selects the cipher of the records. An initiator with
+AES instructions sends it to offer AES-256-GCM, and a responder with them sends it to accept
+that offer. The handshake itself always uses ChaChaPoly, and authenticates both hellos.
+
 _role_
 	1 is a peer, 2 a client, 3 an observer and 4 a member.
 
@@ -268,6 +272,9 @@ The nonce is the number of the record in its direction, starting at 0. After eve
 1,048,576 records in a direction, both sides replace that direction's key (Noise Rekey,
 sections 4.2 and 11.3). The new key is the first 32 bytes of the encryption of 32 zero
 bytes with the old key and the nonce 2^64-1. The nonce is not reset.
+
+If both hellos selected AES-256-GCM, the records use Noise's AESGCM functions (section 12.4)
+with the same transport keys, and a key is replaced after every 65,536 records.
 
 A record that is too short or fails authentication closes the connection, as does an end
 of stream within a record. Truncation between two records cannot be distinguished from a

@@ -23,6 +23,10 @@ std::size_t count_records(std::size_t plain_bytes) {
   return (plain_bytes + most_plain_bytes - 1) / most_plain_bytes;
 }
 
+Error forged_record() {
+  return {Code::denied, "an encrypted record was modified, dropped or replayed in transit"};
+}
+
 using Nonce = std::array<unsigned char, crypto_aead_chacha20poly1305_IETF_NPUBBYTES>;
 
 /// Four zero bytes and the number: little-endian for ChaChaPoly, big-endian for AESGCM (Noise
@@ -131,30 +135,46 @@ Sealer Sealer::split_off(std::size_t plain_bytes) {
 }
 
 void Sealer::seal(std::string_view plain, std::string& out) {
-  out.reserve(out.size() + sealed_size(plain.size()));
+  const std::size_t before = out.size();
+  out.resize(before + sealed_size(plain.size()));
+  seal(plain, out.data() + before);
+}
+
+void Sealer::seal(std::string_view plain, char* out) {
   while (!plain.empty()) {
     const std::string_view part = plain.substr(0, most_plain_bytes);
     plain.remove_prefix(part.size());
     const std::size_t length = part.size() + record_tag_bytes;
-    append_big_endian(out, static_cast<std::uint16_t>(length));
-    cipher_.encrypt({}, part, out);
+    out[0] = static_cast<char>(length >> 8U);
+    out[1] = static_cast<char>(length & 0xffU);
+    cipher_.encrypt({}, part, out + head_bytes);
+    out += head_bytes + length;
   }
 }
 
-Opener Opener::split_off(std::string_view bytes, std::string& records) {
-  records.reserve(held_.size() + bytes.size());
-  records.assign(held_).append(bytes);
+Opener::Batch Opener::split_off(std::string_view bytes, std::size_t plain_bytes) {
+  assert(held_.empty());
   std::size_t end = 0;
+  std::size_t plain = 0;
   std::uint64_t count = 0;
-  while (records.size() - end >= head_bytes) {
-    const std::size_t whole = head_bytes + read_big_endian<std::uint16_t>(records, end);
-    if (records.size() - end < whole) break;
-    end += whole;
-    ++count;
+  for (; plain < plain_bytes && bytes.size() - end >= head_bytes; ++count) {
+    const std::size_t length = read_big_endian<std::uint16_t>(bytes, end);
+    if (bytes.size() - end < head_bytes + length) break;
+    end += head_bytes + length;
+    plain += length - std::min(length, record_tag_bytes);
   }
-  held_.assign(records, end);
-  records.resize(end);
-  return Opener(cipher_.split_off(count));
+  return {cipher_.split_off(count), bytes.substr(0, end), plain};
+}
+
+Status Opener::Batch::open(char* out) {
+  for (std::string_view rest = records; !rest.empty();) {
+    const std::size_t length = read_big_endian<std::uint16_t>(rest, 0);
+    if (length <= record_tag_bytes || !cipher.decrypt({}, rest.substr(head_bytes, length), out))
+      return forged_record();
+    out += length - record_tag_bytes;
+    rest.remove_prefix(head_bytes + length);
+  }
+  return success();
 }
 
 Status Opener::open(std::string_view bytes, std::string& plain) {
@@ -186,9 +206,7 @@ Status Opener::open(std::string_view bytes, std::string& plain) {
       if (!keep_to(whole)) break;
     }
     const std::string_view record = in_place ? bytes.substr(0, whole) : std::string_view(held_);
-    if (!cipher_.decrypt({}, record.substr(head_bytes), plain))
-      return fail(
-          {Code::denied, "an encrypted record was modified, dropped or replayed in transit"});
+    if (!cipher_.decrypt({}, record.substr(head_bytes), plain)) return fail(forged_record());
     if (in_place) {
       bytes.remove_prefix(whole);
     } else {

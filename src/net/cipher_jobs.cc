@@ -68,16 +68,17 @@ std::size_t CipherJobs::thread_count() {
   return cpus > 1 ? std::min(cpus, max_threads) : 0;
 }
 
-void CipherJobs::add(std::function<Status(std::string& bytes)> work) {
+void CipherJobs::add(std::function<Status()> work, SharedBytes output) {
   if (!waker_) {
     waker_ = std::make_shared<Waker>();
     waker_->wake = wake_;
   }
   const std::weak_ptr<Job> wanted = jobs_.emplace_back(std::make_shared<Job>());
+  jobs_.back()->output.bytes = std::move(output);
   run_cipher_work([wanted, waker = waker_, work = std::move(work)] {
     const std::shared_ptr<Job> job = wanted.lock();
     if (!job) return;
-    job->output.status = work(job->output.bytes);
+    job->output.status = work();
     job->is_finished = true;
     const std::lock_guard lock(waker->mutex);
     if (waker->wake) waker->wake();

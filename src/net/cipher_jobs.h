@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "gpl/core/result.h"
+#include "gpl/core/shared_bytes.h"
 
 namespace gpl::net {
 
@@ -19,7 +20,7 @@ namespace gpl::net {
 class CipherJobs {
  public:
   struct Output {
-    std::string bytes;
+    SharedBytes bytes;
     Status status = success();
   };
 
@@ -32,8 +33,8 @@ class CipherJobs {
   /// The number of threads; 0 on a machine with one CPU.
   static std::size_t thread_count();
 
-  /// `work` must own what it uses.
-  void add(std::function<Status(std::string& bytes)> work);
+  /// `work` must own what it uses. It fills `output`, if there is one.
+  void add(std::function<Status()> work, SharedBytes output = {});
   /// Adds a part that needs no more work.
   void add_finished(std::string bytes);
   /// The part at this position, or null if it is not finished.

@@ -20,7 +20,7 @@
 #include "gpl/posix/loop_state.h"
 #include "gpl/posix/tcp_options.h"
 #include "gpl/wire/frame.h"
-#include "net/cipher_jobs.h"
+#include "net/incoming.h"
 #include "net/outgoing.h"
 
 namespace gpl::net {
@@ -36,26 +36,9 @@ constexpr std::size_t pieces_per_write = 64;
 // Of a peer that no longer reads but goes on sending, only this many buffers are read.
 constexpr int last_reads = 16;
 
-constexpr std::size_t read_buffer_bytes = std::size_t{256} * 1024;
-
 bool gone(const asio::error_code& error) {
   return error == asio::error::broken_pipe || error == asio::error::connection_reset;
 }
-
-/// Of all connections of a thread.
-struct ReadBuffers {
-  // Not zeroed: pages that are never read into are never there.
-  std::unique_ptr<char[]> raw = std::make_unique_for_overwrite<char[]>(read_buffer_bytes);
-  std::string opened;  ///< what a channel's records hold of it
-};
-
-ReadBuffers& read_buffers() {
-  thread_local ReadBuffers buffers;
-  return buffers;
-}
-
-/// A smaller read is decrypted on the loop, unless earlier ones are still with other threads.
-constexpr std::size_t min_offloaded_read_bytes = read_buffer_bytes;
 
 }  // namespace
 
@@ -71,13 +54,14 @@ struct Connection::State : std::enable_shared_from_this<Connection::State> {
   /// The handle is gone: nothing is told any more.
   void drop();
 
-  void send(std::string payload);
+  void send(ByteChain payload);
   void pause();
   void resume();
   void finish();
   void end(CloseCause cause, std::string message);
 
-  void set_frame_limit(std::size_t bytes) { reader_.set_limit(bytes); }
+  void set_frame_limit(std::size_t bytes) { incoming_.set_limit(bytes); }
+  const SharedBytes& frame_owner() const { return frame_owner_; }
   std::size_t queued_bytes() const { return outgoing_.queued_bytes(); }
   bool open() const { return phase_ == Phase::open && !broken_.has_value(); }
   int descriptor() const { return descriptor_; }
@@ -95,10 +79,7 @@ struct Connection::State : std::enable_shared_from_this<Connection::State> {
   void close_socket();
   bool read();
   void reading_failed(const asio::error_code& error);
-  void take(std::string_view bytes);
-  void take_opened();
   std::function<void()> posting(void (State::*method)());
-  bool within_message() const;
   void deliver();
   void ended_by_peer(std::string message);
   void read_rest();
@@ -118,12 +99,9 @@ struct Connection::State : std::enable_shared_from_this<Connection::State> {
   posix::Timer farewell_;
   ConnectionOptions options_;
   Told told_;
-  std::optional<auth::Opener> opener_;
-  std::optional<Error> forged_;  ///< what came before it is still told
-  wire::FrameReader reader_;
+  Incoming incoming_{options_.frame_limit_bytes, posting(&State::resumed)};
+  SharedBytes frame_owner_;
   Outgoing outgoing_{posting(&State::flush)};
-  CipherJobs opening_{posting(&State::take_opened)};
-  std::optional<asio::error_code> read_error_;  ///< it counts once `opening_` has been delivered
   Phase phase_ = Phase::open;
   bool paused_ = false;
   bool reading_ = false;  ///< waits for something to read
@@ -136,11 +114,7 @@ struct Connection::State : std::enable_shared_from_this<Connection::State> {
 };
 
 Connection::State::State(posix::Loop& loop, ConnectionOptions options, Told told)
-    : loop_(loop.state()),
-      socket_(loop_->context),
-      options_(options),
-      told_(std::move(told)),
-      reader_(options.frame_limit_bytes) {}
+    : loop_(loop.state()), socket_(loop_->context), options_(options), told_(std::move(told)) {}
 
 /// The call of a method, unless the connection has been dropped by then.
 template <class F>
@@ -158,7 +132,7 @@ std::function<void()> Connection::State::posting(void (State::*method)()) {
 
 void Connection::State::secure(auth::Channel channel) {
   outgoing_.seal_with(std::move(channel.sealer));
-  opener_.emplace(std::move(channel.opener));
+  incoming_.open_with(std::move(channel.opener));
 }
 
 Status Connection::State::start(posix::Fd socket) {
@@ -179,7 +153,7 @@ void Connection::State::drop() {
   farewell_.cancel();
   close_socket();
   outgoing_.clear();
-  opening_.clear();
+  incoming_.clear();
 }
 
 void Connection::State::close_socket() {
@@ -190,7 +164,7 @@ void Connection::State::close_socket() {
 
 void Connection::State::wait_to_read() {
   // The system holds the rest back until the threads have caught up.
-  if (read_error_ || opening_.size() > 2 * CipherJobs::thread_count()) return;
+  if (!incoming_.has_space()) return;
   if (phase_ == Phase::ended || (phase_ == Phase::open && paused_) || std::exchange(reading_, true))
     return;
   socket_.async_wait(socket_.wait_read, [weak = weak_from_this()](const asio::error_code& error) {
@@ -216,18 +190,19 @@ void Connection::State::wait_to_write() {
 /// Reads once; with less than a buffer there is nothing more, and the loop tells otherwise. False
 /// when nothing came.
 bool Connection::State::read() {
-  char* const buffer = read_buffers().raw.get();
+  if (!incoming_.has_space()) return false;
+  const std::span<char> space = incoming_.space();
   asio::error_code error;
-  const std::size_t count = socket_.read_some(asio::buffer(buffer, read_buffer_bytes), error);
+  const std::size_t count = socket_.read_some(asio::buffer(space.data(), space.size()), error);
   if (count > 0) {
-    if (phase_ == Phase::open) take({buffer, count});
+    if (phase_ != Phase::open) return true;
+    if (outgoing_.is_encrypted()) total_received_bytes.fetch_add(count, std::memory_order_relaxed);
+    incoming_.filled(count);
+    deliver();
     return true;
   }
   if (error == asio::error::would_block || error == asio::error::interrupted) return false;
-  if (opening_.empty())
-    reading_failed(error);
-  else
-    read_error_ = error;
+  reading_failed(error);
   return false;
 }
 
@@ -241,63 +216,20 @@ void Connection::State::reading_failed(const asio::error_code& error) {
   }
 }
 
-/// Bytes as they came.
-void Connection::State::take(std::string_view bytes) {
-  if (!opener_.has_value()) {
-    reader_.feed(bytes);
-    return deliver();
-  }
-  total_received_bytes.fetch_add(bytes.size(), std::memory_order_relaxed);
-  if (forged_) return deliver();
-  if (!opening_.empty() ||
-      (bytes.size() >= min_offloaded_read_bytes && CipherJobs::thread_count() > 0)) {
-    const auto records = std::make_shared<std::string>();
-    const auto opener = std::make_shared<auth::Opener>(opener_->split_off(bytes, *records));
-    return opening_.add([records, opener](std::string& plain) {
-      plain.reserve(records->size());
-      return opener->open(*records, plain);
-    });
-  }
-  std::string& opened = read_buffers().opened;
-  opened.clear();
-  if (Status status = opener_->open(bytes, opened); !status.ok()) {
-    forged_ = std::move(status).error();
-  }
-  reader_.feed(opened);
-  deliver();
-}
-
-void Connection::State::take_opened() {
-  if (opening_.finished(0) == nullptr) return;
-  while (const CipherJobs::Output* opened = opening_.finished(0)) {
-    reader_.feed(opened->bytes);
-    if (!opened->status.ok()) forged_ = opened->status.error();
-    forged_ ? opening_.clear() : opening_.pop_front();
-  }
-  resumed();
-}
-
 void Connection::State::deliver() {
   while (phase_ == Phase::open && !paused_) {
-    const auto payload = reader_.next();
+    const auto payload = incoming_.next(frame_owner_);
     if (!payload.ok()) return end(CloseCause::bad_frame, payload.error().message);
-    if (!payload.value().has_value()) {
-      if (forged_) end(CloseCause::bad_frame, "reading: " + forged_->message);
-      return;
-    }
+    if (!payload.value().has_value()) return;
     told_.frame(*payload.value());
+    frame_owner_ = {};
   }
-}
-
-/// An end of the stream now cuts something short.
-bool Connection::State::within_message() const {
-  return reader_.within_frame() || (opener_.has_value() && opener_->within_record());
 }
 
 void Connection::State::ended_by_peer(std::string message) {
   switch (phase_) {
     case Phase::open:
-      if (!within_message()) return end(CloseCause::peer, std::move(message));
+      if (!incoming_.within_message()) return end(CloseCause::peer, std::move(message));
       return end(CloseCause::cut_short, message + ", in the middle of a frame");
     case Phase::writing_rest:
       return end(CloseCause::peer, std::move(message));
@@ -308,7 +240,7 @@ void Connection::State::ended_by_peer(std::string message) {
   }
 }
 
-void Connection::State::send(std::string payload) {
+void Connection::State::send(ByteChain payload) {
   if (!open()) return;
   if (outgoing_.queued_bytes() > options_.queue_limit_bytes) {
     return end(CloseCause::too_slow,
@@ -376,10 +308,10 @@ void Connection::State::read_rest() {
                "writing: " + posix::errno_text(broken_->value()));
   }
   for (int reads = 0; reads < last_reads && phase_ == Phase::open; ++reads) {
-    if (paused_ || !opening_.empty()) return;  // `resumed` comes back here
+    if (paused_ || !incoming_.has_space()) return;  // `resumed` comes back here
     if (!read()) break;
   }
-  if (phase_ != Phase::open || paused_ || !opening_.empty()) return;
+  if (phase_ != Phase::open || paused_ || !incoming_.has_space()) return;
   const std::string message = "writing: " + posix::errno_text(broken_->value());
   if (gone(*broken_)) return ended_by_peer(message);
   end(CloseCause::failed, message);
@@ -404,8 +336,6 @@ void Connection::State::resume() {
 /// What was kept comes before what is read, or before that there is no more to read.
 void Connection::State::resumed() {
   deliver();
-  if (read_error_ && opening_.empty() && !paused_ && phase_ == Phase::open)
-    return reading_failed(*read_error_);
   wait_to_read();
   if (broken_.has_value() && phase_ == Phase::open && !paused_) read_rest();
 }
@@ -413,8 +343,7 @@ void Connection::State::resumed() {
 void Connection::State::finish() {
   if (phase_ != Phase::open) return;
   phase_ = Phase::writing_rest;
-  opening_.clear();
-  read_error_.reset();
+  incoming_.clear();
   farewell_ = loop_->after(options_.farewell, weakly(&State::farewell_over));
   wait_to_read();
   ask_flush();
@@ -434,7 +363,7 @@ void Connection::State::end(CloseCause cause, std::string message) {
   farewell_.cancel();
   close_socket();
   outgoing_.clear();
-  opening_.clear();
+  incoming_.clear();
   loop_->at_end_of_turn(weakly(&State::tell_closed));
 }
 
@@ -456,7 +385,8 @@ Result<Connection> Connection::adopt(posix::Loop& loop, SecureSocket socket,
   return Connection(std::move(state));
 }
 
-void Connection::send(std::string payload) { state_->send(std::move(payload)); }
+void Connection::send(ByteChain payload) { state_->send(std::move(payload)); }
+const SharedBytes& Connection::frame_owner() const { return state_->frame_owner(); }
 std::size_t Connection::queued_bytes() const { return state_->queued_bytes(); }
 bool Connection::open() const { return state_->open(); }
 void Connection::pause() { state_->pause(); }

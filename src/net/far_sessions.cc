@@ -84,7 +84,7 @@ void FarSessions::State::dial(PeerId peer, Far& far) {
 /// A request that cannot be sent fails from the loop, never from within.
 void FarSessions::State::send(Far& far, wire::ClientMessage message) {
   if (!far.greeted) return far.waiting.push_back(std::move(message));
-  Result<std::string> payload = wire::encode_request(message, far.level);
+  Result<ByteChain> payload = wire::encode_request<ByteChain>(message, far.level);
   if (payload.ok() && payload.value().size() <= wire::frame_limit_bytes)
     return far.connection->send(std::move(payload).value());
   const Error why =
@@ -106,7 +106,8 @@ void FarSessions::State::refuse(Number number, const Error& why) {
 }
 
 void FarSessions::State::received(PeerId peer, Far& far, std::string_view payload) {
-  Result<wire::PeerMessage> message = wire::decode<wire::PeerMessage>(payload);
+  Result<wire::PeerMessage> message =
+      wire::decode<wire::PeerMessage>(payload, far.connection->frame_owner());
   if (!message.ok())
     return lose(peer, "cannot decode the peer's response (" + message.error().message +
                           "). It may run a different version of gpl");

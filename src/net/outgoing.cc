@@ -15,22 +15,28 @@ constexpr std::size_t sealing_job_bytes = 8 * (auth::record_limit_bytes - auth::
 
 }  // namespace
 
-void Outgoing::add(std::string payload) {
-  if (!sealer_ || payload.size() < min_offloaded_frame_bytes || CipherJobs::thread_count() == 0)
+void Outgoing::add(ByteChain payload) {
+  if (!sealer_ || payload.size() < min_offloaded_frame_bytes)
     return frames_.add(std::move(payload));
   std::string header;
   append_le(header, payload.size(), wire::frame_header_bytes);
   seal_frames(frames_.queued_bytes(), header);
-  const auto plain = std::make_shared<const std::string>(std::move(payload));
-  for (std::size_t at = 0; at < plain->size(); at += sealing_job_bytes) {
-    const std::string_view part = std::string_view(*plain).substr(at, sealing_job_bytes);
-    record_bytes_ += auth::Sealer::sealed_size(part.size());
+  for (const SharedBytes& part : std::move(payload).take_parts())
+    part.size() < ByteChain::min_shared_bytes ? seal_frames(0, part) : seal_on_threads(part);
+}
+
+void Outgoing::seal_on_threads(const SharedBytes& plain) {
+  for (std::size_t at = 0; at < plain.size(); at += sealing_job_bytes) {
+    const SharedBytes part = plain.slice(plain.view().substr(at, sealing_job_bytes));
+    const std::size_t size = auth::Sealer::sealed_size(part.size());
+    const Buffer sealed = allocate_buffer(size);
+    record_bytes_ += size;
     records_.add(
-        [plain, part, sealer = std::make_shared<auth::Sealer>(sealer_->split_off(part.size()))](
-            std::string& sealed) {
-          sealer->seal(part, sealed);
+        [part, sealed, sealer = std::make_shared<auth::Sealer>(sealer_->split_off(part.size()))] {
+          sealer->seal(part, sealed.get());
           return success();
-        });
+        },
+        {sealed, size});
   }
 }
 
@@ -53,8 +59,7 @@ std::size_t Outgoing::gather(std::span<std::string_view> pieces) {
   if (records_.empty()) seal_frames(sealed_at_once_bytes);
   std::size_t count = 0;
   for (; count < pieces.size() && records_.finished(count) != nullptr; ++count)
-    pieces[count] =
-        std::string_view(records_.finished(count)->bytes).substr(count == 0 ? written_ : 0);
+    pieces[count] = records_.finished(count)->bytes.view().substr(count == 0 ? written_ : 0);
   return count;
 }
 

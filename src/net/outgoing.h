@@ -26,13 +26,14 @@ class Outgoing {
 
   /// These work as in wire::FrameWriter, but `gather` returns 0 while the next part is being
   /// encrypted.
-  void add(std::string payload);
+  void add(ByteChain payload);
   std::size_t gather(std::span<std::string_view> pieces);
   void wrote(std::size_t bytes);
   void clear();
   std::size_t queued_bytes() const { return frames_.queued_bytes() + record_bytes_; }
 
  private:
+  void seal_on_threads(const SharedBytes& plain);
   void seal_frames(std::size_t max_bytes, std::string_view suffix = {});
 
   wire::FrameWriter frames_;  ///< they come after `records_`

@@ -80,7 +80,7 @@ Status DirectoryTarget::prepare_file(const wire::ResultFile& file, std::size_t n
     const off_t data = exists ? posix::seek_data(opened.get(), start) : -1;
     const bool is_hole =
         !exists || (data < 0 ? errno == ENXIO : data - start >= off_t{artifact::chunk_size_bytes});
-    const std::optional<std::string> bytes =
+    const std::optional<SharedBytes> bytes =
         is_hole ? std::nullopt : artifact::read_chunk_at(opened.get(), file.size_bytes, index);
     const bool is_there =
         is_hole ? id == artifact::zero_chunk_id() : bytes && artifact::digest_of(*bytes) == id;

@@ -12,15 +12,27 @@ template <class T>
 inline constexpr std::string_view title = {};
 
 /// Grown in a buffer that stays, so that a string of the right length is made once.
-template <class T>
-std::string encode(const T& value) {
+template <class Bytes, class T>
+Bytes encode_as(const T& value) {
   constexpr std::size_t most_kept_bytes = std::size_t{64} * 1024;
   thread_local std::string buffer;
   buffer.assign(1, format);
   Writer out(std::move(buffer));
   write(out, value);
+  ByteChain all = std::move(out.front());
   buffer = std::move(out).take();
-  return buffer.size() > most_kept_bytes ? std::exchange(buffer, {}) : buffer;
+  std::string rest = buffer.size() > most_kept_bytes ? std::exchange(buffer, {}) : buffer;
+  if (all.empty()) return rest;
+  all.append_copy(rest);
+  if constexpr (std::same_as<Bytes, ByteChain>)
+    return all;
+  else
+    return all.substr(0);
+}
+
+template <class T>
+std::string encode(const T& value) {
+  return encode_as<std::string>(value);
 }
 
 namespace {
@@ -34,25 +46,25 @@ Error above_level(FeatureLevel needed, FeatureLevel reader) {
 
 }  // namespace
 
-template <class T>
-Result<std::string> encode_reply(const T& value, FeatureLevel reader) {
-  if (levels::of(value) <= reader) return encode(value);
+template <class Bytes, class T>
+Result<Bytes> encode_reply(const T& value, FeatureLevel reader) {
+  if (levels::of(value) <= reader) return encode_as<Bytes>(value);
   T reduced = value;
   levels::reduce(reduced, reader);
   if (const FeatureLevel left = levels::of(reduced); left > reader)
     return above_level(left, reader);
-  return encode(reduced);
+  return encode_as<Bytes>(reduced);
 }
 
-template <class T>
-Result<std::string> encode_request(const T& value, FeatureLevel reader) {
+template <class Bytes, class T>
+Result<Bytes> encode_request(const T& value, FeatureLevel reader) {
   if (const FeatureLevel needed = levels::required(value); needed > reader)
     return above_level(needed, reader);
-  return encode_reply(value, reader);
+  return encode_reply<Bytes>(value, reader);
 }
 
 template <class T>
-Result<T> decode(std::string_view bytes) {
+Result<T> decode(std::string_view bytes, const SharedBytes& owner) {
   const auto error = [](Code code, const std::string& why) {
     return Error{code, std::string(title<T>) + ": " + why};
   };
@@ -62,7 +74,7 @@ Result<T> decode(std::string_view bytes) {
                                         std::to_string(static_cast<unsigned char>(bytes[0])) +
                                         " at byte 0 is unknown. This version of gpl reads format " +
                                         std::to_string(format));
-  Reader in(bytes, 1);
+  Reader in(bytes, 1, owner);
   T value{};
   if (!read(in, value)) return error(Code::invalid, in.fault());
   if (in.left() != 0) {
@@ -76,7 +88,7 @@ Result<T> decode(std::string_view bytes) {
   template <>                                           \
   inline constexpr std::string_view title<type> = name; \
   template std::string encode(const type&);             \
-  template Result<type> decode(std::string_view)
+  template Result<type> decode(std::string_view, const SharedBytes&)
 
 GPL_TRAVELS(ClientMessage, "message from a client");
 GPL_TRAVELS(PeerMessage, "message to a client");
@@ -101,6 +113,8 @@ template Result<std::string> encode_request(const LinkMessage&, FeatureLevel);
 template Result<std::string> encode_request(const GangPlan&, FeatureLevel);
 template Result<std::string> encode_reply(const PeerMessage&, FeatureLevel);
 template Result<std::string> encode_reply(const KeeperToPeer&, FeatureLevel);
+template Result<ByteChain> encode_request<ByteChain>(const ClientMessage&, FeatureLevel);
+template Result<ByteChain> encode_reply<ByteChain>(const PeerMessage&, FeatureLevel);
 
 std::optional<Roster> decode_roster(std::string_view bytes) {
   Result<LinkMessage> message = decode<LinkMessage>(bytes);

@@ -44,24 +44,35 @@ Result<std::optional<std::string_view>> FrameReader::next() {
   return std::optional<std::string_view>();
 }
 
-void FrameWriter::add(std::string payload) {
-  assert(!payload.empty() && payload.size() <= frame_limit_bytes);
-  queued_bytes_ += frame_header_bytes + payload.size();
-  if (pieces_.empty() || !last_shared_ || pieces_.back().size() >= shared_piece_bytes) {
+std::optional<FrameReader::Partial> FrameReader::take_partial(std::size_t min_bytes) {
+  const std::string_view rest = std::string_view(held_).substr(taken_);
+  if (rest.size() < frame_header_bytes) return std::nullopt;
+  const std::size_t length = read_le(rest, 0, frame_header_bytes);
+  if (length < min_bytes) return std::nullopt;
+  taken_ = held_.size();
+  return Partial{length, rest.substr(frame_header_bytes)};
+}
+
+void FrameWriter::add(ByteChain payload) {
+  const std::size_t size = payload.size();
+  assert(size > 0 && size <= frame_limit_bytes);
+  queued_bytes_ += frame_header_bytes + size;
+  if (pieces_.empty() || !pieces_.back().large.empty() ||
+      pieces_.back().small.size() >= shared_piece_bytes) {
     pieces_.emplace_back();
   }
-  append_le(pieces_.back(), payload.size(), frame_header_bytes);
-  last_shared_ = payload.size() < large_payload_bytes;
-  if (last_shared_) {
-    pieces_.back().append(payload);
+  append_le(pieces_.back().small, size, frame_header_bytes);
+  if (size < large_payload_bytes) {
+    pieces_.back().small += std::move(payload).take_string();
   } else {
-    pieces_.push_back(std::move(payload));
+    for (SharedBytes& part : std::move(payload).take_parts())
+      pieces_.push_back({std::move(part), {}});
   }
 }
 
 std::size_t FrameWriter::gather(std::span<std::string_view> pieces) const {
   const std::size_t count = std::min(pieces.size(), pieces_.size());
-  std::copy_n(pieces_.begin(), count, pieces.begin());
+  for (std::size_t i = 0; i < count; ++i) pieces[i] = pieces_[i].view();
   if (count > 0) pieces[0].remove_prefix(written_);
   return count;
 }
@@ -70,8 +81,8 @@ void FrameWriter::wrote(std::size_t bytes) {
   assert(bytes <= queued_bytes_);
   queued_bytes_ -= bytes;
   written_ += bytes;
-  while (!pieces_.empty() && written_ >= pieces_.front().size()) {
-    written_ -= pieces_.front().size();
+  while (!pieces_.empty() && written_ >= pieces_.front().view().size()) {
+    written_ -= pieces_.front().view().size();
     pieces_.pop_front();
   }
 }

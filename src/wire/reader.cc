@@ -199,6 +199,13 @@ bool Reader::number(std::int64_t low, std::uint64_t high, std::uint64_t& bits) {
   return true;
 }
 
+bool Reader::chain(ByteChain& value) {
+  std::string_view part;
+  if (!bytes(part)) return false;
+  value = ByteChain(owner_.empty() ? SharedBytes(std::string(part)) : owner_.slice(part));
+  return true;
+}
+
 bool Reader::bytes(std::string_view& value) {
   const std::size_t start = at_;
   unsigned char byte = 0;

@@ -26,11 +26,14 @@ namespace gpl::wire {
 class Reader {
  public:
   /// Reads from byte `at` on. The bytes must remain live while the Reader and what it returned are.
-  Reader(std::string_view bytes, std::size_t at) : bytes_(bytes), at_(at) {}
+  /// `owner` is as in `decode`.
+  Reader(std::string_view bytes, std::size_t at, SharedBytes owner = {})
+      : owner_(std::move(owner)), bytes_(bytes), at_(at) {}
 
   // Each reads one value; false when there is another or none, and then the fault is noted.
   [[nodiscard]] bool boolean(bool& value);
   [[nodiscard]] bool bytes(std::string_view& value);
+  [[nodiscard]] bool chain(ByteChain& value);
   template <std::integral T>
   [[nodiscard]] bool number(T& value) {
     std::uint64_t bits = 0;
@@ -80,6 +83,7 @@ class Reader {
   bool count_fits(std::size_t count, std::size_t smallest, std::size_t start);
   bool unexpected(std::string_view expected, std::size_t at);
 
+  SharedBytes owner_;
   std::string_view bytes_;
   std::size_t at_;
   std::string fault_;
@@ -212,6 +216,8 @@ bool read_form(Reader& in, T& value) {
     return read_enum(in, value);
   } else if constexpr (std::same_as<T, std::string>) {
     return read_string(in, value);
+  } else if constexpr (std::same_as<T, ByteChain>) {
+    return in.chain(value);
   } else if constexpr (is_text<T>) {
     return read_text(in, value);
   } else if constexpr (is_added_field<T>) {

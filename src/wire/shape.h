@@ -16,6 +16,7 @@
 #include "gpl/core/id.h"
 #include "gpl/core/members.h"
 #include "gpl/core/result.h"
+#include "gpl/core/shared_bytes.h"
 #include "gpl/core/time.h"
 #include "gpl/core/type_kinds.h"
 #include "gpl/raft/configuration.h"
@@ -137,7 +138,7 @@ constexpr std::size_t sum_of_smallest(TypeList<Members...>, std::size_t count) {
 template <class T>
 constexpr std::size_t smallest_encoding() {
   constexpr std::size_t head = 1;
-  if constexpr (std::is_same_v<T, std::string> || is_text<T>) {
+  if constexpr (std::is_same_v<T, std::string> || std::is_same_v<T, ByteChain> || is_text<T>) {
     return head + 1;
   } else if constexpr (is_variant<T>) {
     return head + 1 + detail::least_of_smallest(static_cast<const T*>(nullptr));

@@ -30,6 +30,13 @@ void Writer::bytes(std::string_view value) {
   if (value.size() >= large_bytes) bytes_.reserve(bytes_.size() + value.size() + spare_bytes);
   bytes_ += value;
 }
+void Writer::chain(const ByteChain& value) {
+  if (value.size() < ByteChain::min_shared_bytes) return bytes(value.substr(0));
+  msgpack::packer(*this).pack_bin(length(value.size()));
+  front_.append_copy(bytes_);
+  bytes_.clear();
+  front_.append(value);
+}
 void Writer::array(std::size_t count) { msgpack::packer(*this).pack_array(length(count)); }
 void Writer::map(std::size_t count) { msgpack::packer(*this).pack_map(length(count)); }
 

@@ -27,15 +27,19 @@ class Writer {
   void nothing();
   /// These require fewer than 2^32 bytes, elements or pairs.
   void bytes(std::string_view value);
+  void chain(const ByteChain& value);
   void array(std::size_t count);  ///< that many values follow
   void map(std::size_t count);    ///< that many pairs of values follow
 
+  /// The output is `front()`, which ends with the last large chain, followed by `take()`.
+  ByteChain& front() { return front_; }
   std::string take() && { return std::move(bytes_); }
 
   /// What the library packs its bytes by.
   void write(const char* data, std::size_t size) { bytes_.append(data, size); }
 
  private:
+  ByteChain front_;
   std::string bytes_;
 };
 
@@ -108,6 +112,8 @@ void write(Writer& out, const T& value) {
     detail::write_enum(out, value);
   } else if constexpr (std::same_as<T, std::string>) {
     out.bytes(value);
+  } else if constexpr (std::same_as<T, ByteChain>) {
+    out.chain(value);
   } else if constexpr (is_text<T>) {
     out.bytes(value.to_string());
   } else if constexpr (is_added_field<T>) {

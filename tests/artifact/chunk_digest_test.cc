@@ -66,7 +66,7 @@ TEST_CASE("a file has as many chunks as it takes") {
 
 TEST_CASE("the chunk of zeros has the name of a full chunk of zeros") {
   CHECK(Chunk::zeros().id() == digest_of(std::string(artifact::chunk_size_bytes, '\0')));
-  CHECK(Chunk::verified(artifact::zero_chunk_id(), Chunk::zeros().bytes()).ok());
+  CHECK(Chunk::verified(artifact::zero_chunk_id(), Chunk::zeros().shared_bytes()).ok());
 }
 
 }  // TEST_SUITE("digest")

@@ -315,7 +315,7 @@ TEST_CASE("a bundle gives the chunks that it was given, or none") {
     const std::string text(20'000, 'a');
     bundle.add(Chunk::of(text));
     bundle.add(Chunk::of("b"));
-    const std::string bytes = bundle.close(over_network);
+    const std::string bytes = bundle.close(over_network).take_string();
     CHECK((bytes.size() < text.size()) == over_network);
     CHECK(must(Bundle::open(bytes))[1].bytes() == "b");
     CHECK_FALSE(Bundle::open(bytes.substr(0, bytes.size() - 1)).ok());

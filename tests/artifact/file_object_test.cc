@@ -233,6 +233,16 @@ TEST_CASE_FIXTURE(LargeFile, "a damaged chunk is never linked, and only it is fe
   CHECK(has_content(unpack()));
 }
 
+TEST_CASE_FIXTURE(LargeFile, "only the process that just received a file links it unread") {
+  receive();
+  const timespec times[] = {{0, UTIME_OMIT}, status_at(object() + "/data").st_mtim};
+  overwrite("data", 7);
+  REQUIRE(::utimensat(AT_FDCWD, (object() + "/data").c_str(), times, 0) == 0);
+  const posix::Fd destination = must(posix::open_folder(folder.path()));
+  CHECK(!opened(folder / "store").link_file(entry, destination.get(), {}));
+  CHECK(store.link_file(entry, destination.get(), {}));
+}
+
 TEST_CASE_FIXTURE(LargeFile, "a tree that links to a damaged file is recognized") {
   receive();
   const Digest id = tree();

@@ -107,12 +107,11 @@ TEST_CASE("parts that are split off give the same stream in any order, also acro
   REQUIRE(stream == expected);
 
   Opener opener(key, records_a_key);
-  std::string records;
-  Opener first = opener.split_off(std::string_view(stream).substr(0, 140'001), records);
-  std::string head;
+  Opener::Batch first = opener.split_off(std::string_view(stream).substr(0, 140'001), 200'000);
+  std::string head(first.plain_bytes, '?');
   std::string tail;
-  REQUIRE(opener.open(std::string_view(stream).substr(140'001), tail).ok());
-  REQUIRE(first.open(records, head).ok());
+  REQUIRE(opener.open(std::string_view(stream).substr(first.records.size()), tail).ok());
+  REQUIRE(first.open(head.data()).ok());
   CHECK(head + tail == texts[0] + texts[1] + texts[2] + texts[3]);
 }
 

@@ -60,6 +60,23 @@ TEST_CASE("large frames arrive in order through pauses, and before the end of th
   CHECK(both.two.closings[0].cause == CloseCause::peer);
 }
 
+TEST_CASE("large frames may share records with their neighbours, and a damaged one is dropped") {
+  for (const bool is_damaged : {false, true}) {
+    SecureSingle single({.frame_limit_bytes = wire::frame_limit_bytes});
+    std::string large;
+    while (large.size() < mebibyte) large += std::to_string(large.size());
+    std::string bytes = single.sealed(framed("a") + framed(large) + framed(large) + framed("z"));
+    if (is_damaged) bytes[3 * mebibyte / 2] ^= 1;
+    for (std::string_view rest = bytes; !rest.empty() && !single.end.closed();
+         run_ready(*single.loop)) {
+      const ssize_t sent = ::send(single.pair.two.get(), rest.data(), rest.size(), MSG_NOSIGNAL);
+      if (sent > 0) rest.remove_prefix(static_cast<std::size_t>(sent));
+    }
+    run_until(*single.loop, [&] { return single.end.closed() || single.end.frames.size() == 4; });
+    CHECK(single.end.frames == (is_damaged ? Words{"a", large} : Words{"a", large, large, "z"}));
+  }
+}
+
 TEST_CASE("nothing of a frame is seen on the way") {
   SecureSingle single;
   single.end->send("the secret word");

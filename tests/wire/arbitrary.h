@@ -99,7 +99,7 @@ T arbitrary(Prng& random) {
     return arbitrary_number<T>(random);
   } else if constexpr (std::is_enum_v<T>) {
     return static_cast<T>(random.below(enumerator_count<T>));
-  } else if constexpr (std::is_same_v<T, std::string>) {
+  } else if constexpr (std::is_same_v<T, std::string> || std::is_same_v<T, gpl::ByteChain>) {
     return arbitrary_string(random);
   } else if constexpr (is_text<T>) {
     return arbitrary_text<T>(random);

@@ -32,7 +32,8 @@ class Schema {
       for (std::uint64_t number = 0; number < enumerator_count<T>; ++number)
         if (levels::of(static_cast<T>(number)) <= level_) ++count;
       return "enum" + std::to_string(count);
-    } else if constexpr (std::is_same_v<T, std::string> || is_text<T>) {
+    } else if constexpr (std::is_same_v<T, std::string> || std::is_same_v<T, ByteChain> ||
+                         is_text<T>) {
       return "bytes";
     } else if constexpr (is_added_field<T>) {
       return T::added_in <= level_ ? "+" + describe<typename T::value_type>() : "";

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "gpl/core/result.h"
+#include "gpl/core/shared_bytes.h"
 
 namespace gpl::artifact {
 
@@ -59,24 +60,25 @@ constexpr std::uint64_t chunk_count(std::uint64_t file_bytes) {
 class Chunk {
  public:
   /// Requires a size in the limits.
-  static Chunk of(std::string bytes);
+  static Chunk of(SharedBytes bytes);
   /// Code::invalid when `bytes` are not what `id` names.
-  static Result<Chunk> verified(const Digest& id, std::string bytes);
+  static Result<Chunk> verified(const Digest& id, SharedBytes bytes);
   /// For who has verified these very bytes before, and knows by `quick_sum` that they are the same.
-  static Chunk verified_before(const Digest& id, std::string bytes) {
+  static Chunk verified_before(const Digest& id, SharedBytes bytes) {
     return {id, std::move(bytes)};
   }
   /// A full chunk of zeros: what the holes of sparse files are made of.
   static Chunk zeros();
 
   const Digest& id() const { return id_; }
-  const std::string& bytes() const { return bytes_; }
+  std::string_view bytes() const { return bytes_; }
+  const SharedBytes& shared_bytes() const { return bytes_; }
 
  private:
-  Chunk(const Digest& id, std::string bytes) : id_(id), bytes_(std::move(bytes)) {}
+  Chunk(const Digest& id, SharedBytes bytes) : id_(id), bytes_(std::move(bytes)) {}
 
   Digest id_;
-  std::string bytes_;
+  SharedBytes bytes_;
 };
 
 /// The id of Chunk::zeros().
@@ -122,7 +124,7 @@ class ChunkSink {
 };
 
 /// Chunks that travel in one message: u8 1 if the rest is one zstd frame, else 0; then of each
-/// chunk its id, u32 size (big-endian), its bytes.
+/// chunk its id, u32 size (big-endian), its bytes. Large chunks share their memory with the bundle.
 class Bundle {
  public:
   static constexpr std::size_t most_chunks = 4096;
@@ -138,12 +140,12 @@ class Bundle {
   /// Requires room.
   void add(const Chunk& chunk);
   /// Its bytes; it is empty then. `over_network`: compressed if that pays.
-  std::string close(bool over_network);
+  ByteChain close(bool over_network);
   /// Of bytes that may come from anybody: each chunk is verified. Code::invalid.
-  static Result<std::vector<Chunk>> open(std::string_view bytes);
+  static Result<std::vector<Chunk>> open(const ByteChain& bundle);
 
  private:
-  std::string bytes_ = std::string(1, '\0');
+  ByteChain bytes_;  ///< without the first byte
   std::size_t chunks_ = 0;
   std::uint64_t content_bytes_ = 0;
 };
@@ -153,7 +155,7 @@ std::string compress(std::string_view bytes);
 /// The same, or nothing where it does not pay. It pays when it saves a tenth, and a block of the
 /// file system (4 KiB). Of large pieces four samples are tried first, so that content that is
 /// compressed already costs next to nothing.
-std::optional<std::string> compress_if_it_pays(std::string_view bytes);
+std::optional<std::string> compress_if_it_pays(const ByteChain& bytes);
 
 /// The content of one frame. Code::invalid when it is none, or is of more than `max_bytes`.
 Result<std::string> decompress(std::string_view frame, std::size_t max_bytes);

@@ -37,6 +37,6 @@ posix::Fd open_own_file(int directory, const std::string& path);
 
 /// Reads one chunk of a file that should have `file_bytes`. Returns nothing if the file is too
 /// short or cannot be read.
-std::optional<std::string> read_chunk_at(int file, std::uint64_t file_bytes, std::uint64_t index);
+std::optional<SharedBytes> read_chunk_at(int file, std::uint64_t file_bytes, std::uint64_t index);
 
 }  // namespace gpl::artifact

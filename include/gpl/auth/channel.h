@@ -63,6 +63,8 @@ class Sealer {
       : cipher_(key, rekey_after, cipher) {}
   /// Appends records that hold `plain` to `out`: as few as possible. Nothing for nothing.
   void seal(std::string_view plain, std::string& out);
+  /// Writes those records to `out`, which has room for `sealed_size` bytes.
+  void seal(std::string_view plain, char* out);
   /// Returns a sealer for one call of `seal` with this many bytes, which may run on another thread.
   /// This one continues after those records.
   Sealer split_off(std::size_t plain_bytes);
@@ -84,16 +86,25 @@ class Opener {
   /// records hold. It keeps what is not a whole record, at most one. Code::denied when a record was
   /// changed, left out or doubled, Code::invalid for one that is too short; the same ever after.
   Status open(std::string_view bytes, std::string& plain);
-  /// Takes the next bytes like `open`, but sets `records` to the whole records among them. Returns
-  /// the opener for those, which may run on another thread. A failure there must end the stream.
-  Opener split_off(std::string_view bytes, std::string& records);
+
+  /// Whole records that another thread may decrypt. A failure there must end the stream.
+  struct Batch {
+    CipherState cipher;
+    std::string_view records;
+    std::size_t plain_bytes = 0;
+    /// Writes `plain_bytes` to `out`. Call it once.
+    Status open(char* out);
+  };
+  /// Takes whole records from the start of `bytes` until they hold at least `plain_bytes`. Requires
+  /// that `within_record` is false.
+  Batch split_off(std::string_view bytes, std::size_t plain_bytes);
+  /// Returns the incomplete record that `open` has kept, and forgets it.
+  std::string take_partial() { return std::exchange(held_, {}); }
   /// A record has begun that is not whole: an end of the stream now cuts it short.
   bool within_record() const { return !held_.empty(); }
   std::size_t held_bytes() const { return held_.capacity(); }
 
  private:
-  explicit Opener(CipherState cipher) : cipher_(std::move(cipher)) {}
-
   CipherState cipher_;
   std::string held_;
   std::optional<Error> failure_;

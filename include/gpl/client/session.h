@@ -189,8 +189,8 @@ class Session {
   posix::Timer learning_;
   posix::Timer listening_;
   posix::Timer collecting_;
-  std::vector<std::string> collected_;  ///< for the current connection
-  bool has_spoken_ = false;             ///< since `listening_` was set
+  std::vector<ByteChain> collected_;  ///< for the current connection
+  bool has_spoken_ = false;           ///< since `listening_` was set
   int silent_looks_ = 0;
   Moment dialed_at_;
   Duration backoff_;

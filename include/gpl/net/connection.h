@@ -71,7 +71,9 @@ class Connection {
 
   /// Queues one frame; it is written at the end of the turn with all others, by one call. Requires
   /// 1 to wire::frame_limit_bytes bytes. Dropped when `open()` is false.
-  void send(std::string payload);
+  void send(ByteChain payload);
+  /// During `frame`: the owner of a large payload, for wire::decode. Otherwise it is empty.
+  const SharedBytes& frame_owner() const;
 
   /// Not yet taken by the system, headers included.
   std::size_t queued_bytes() const;

@@ -9,6 +9,7 @@
 #include "gpl/core/feature_level.h"
 #include "gpl/core/held_attempts.h"
 #include "gpl/core/result.h"
+#include "gpl/core/shared_bytes.h"
 #include "gpl/wire/client_message.h"
 #include "gpl/wire/keeper_message.h"
 #include "gpl/wire/link_message.h"
@@ -37,21 +38,22 @@ std::string encode(const T& value);
 
 /// Encodes a request for a reader at the given level, without the hints above that level. Fails
 /// with Code::unsupported if the request uses an option that the reader does not support. T is
-/// ClientMessage, PeerToKeeper, LinkMessage or GangPlan.
-template <class T>
-Result<std::string> encode_request(const T& value, FeatureLevel reader);
+/// ClientMessage, PeerToKeeper, LinkMessage or GangPlan. For ClientMessage here and PeerMessage
+/// below, Bytes may be ByteChain, which shares the bulk data of the message.
+template <class Bytes = std::string, class T>
+Result<Bytes> encode_request(const T& value, FeatureLevel reader);
 
 /// Encodes a reply for a reader at the given level, reduced as by levels::reduce. Fails with
 /// Code::unsupported if the reply has no form at that level. T is PeerMessage or KeeperToPeer.
-template <class T>
-Result<std::string> encode_reply(const T& value, FeatureLevel reader);
+template <class Bytes = std::string, class T>
+Result<Bytes> encode_reply(const T& value, FeatureLevel reader);
 
 /// Safe with bytes from anyone: takes about linear time, at most 320 bytes of memory for each byte,
 /// and recurses no deeper than T's types are nested. Code::invalid, or Code::unsupported for
 /// another format, with what, where and why: "command: field 3 of submit: expected a string, found
-/// a number at byte 17".
+/// a number at byte 17". If `owner` is not empty, it must contain `bytes`, and bulk data shares it.
 template <class T>
-Result<T> decode(std::string_view bytes);
+Result<T> decode(std::string_view bytes, const SharedBytes& owner = {});
 
 /// Decodes a RosterIs. Returns nothing unless it holds a valid roster.
 std::optional<Roster> decode_roster(std::string_view bytes);

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "gpl/core/result.h"
+#include "gpl/core/shared_bytes.h"
 
 /// Frames: how messages are told apart in a stream. A frame is the payload's length as 4 bytes,
 /// little-endian, and the payload, of at least one byte (gpl-protocol(7)).
@@ -32,6 +33,14 @@ class FrameReader {
   /// after, since the stream cannot be read on.
   Result<std::optional<std::string_view>> next();
 
+  struct Partial {
+    std::size_t payload_bytes = 0;
+    std::string_view start;  ///< of the payload; live until the next call on the reader
+  };
+  /// Hands over the incomplete frame if its payload will have at least `min_bytes`. The reader then
+  /// expects the frame after it. Requires that `next` has returned nothing.
+  std::optional<Partial> take_partial(std::size_t min_bytes);
+
   /// Holds for every frame that `next` has not yet given out.
   void set_limit(std::size_t bytes) { limit_bytes_ = bytes; }
   /// Whether a frame has begun that is not whole: an end of the stream now cuts it short. Requires
@@ -51,7 +60,7 @@ class FrameReader {
 class FrameWriter {
  public:
   /// Requires 1 to `frame_limit_bytes` bytes.
-  void add(std::string payload);
+  void add(ByteChain payload);
   /// What is to be written next, as many pieces as `pieces` takes; live until the next call of
   /// another name. Returns how many.
   std::size_t gather(std::span<std::string_view> pieces) const;
@@ -62,10 +71,15 @@ class FrameWriter {
   std::size_t queued_bytes() const { return queued_bytes_; }
 
  private:
-  std::deque<std::string> pieces_;
+  struct Piece {
+    SharedBytes large;
+    std::string small;  ///< used if `large` is empty
+    std::string_view view() const { return large.empty() ? std::string_view(small) : large.view(); }
+  };
+
+  std::deque<Piece> pieces_;
   std::size_t written_ = 0;  ///< of the first piece
   std::size_t queued_bytes_ = 0;
-  bool last_shared_ = false;  ///< the last piece takes more frames
 };
 
 }  // namespace gpl::wire

@@ -9,6 +9,7 @@
 #include "gpl/core/feature_level.h"
 #include "gpl/core/id.h"
 #include "gpl/core/requirement.h"
+#include "gpl/core/shared_bytes.h"
 #include "gpl/core/time.h"
 
 /// Uploads, transfers and listings of trees and chunks.
@@ -23,7 +24,7 @@ struct AskChunks {
 /// Not answered: one that is refused (it is not what it says) ends the intake, and CommitTree is
 /// refused for its reason.
 struct PutChunks {
-  std::string bundle;  ///< artifact::Bundle
+  ByteChain bundle;  ///< artifact::Bundle
   /// If set, the bundle holds only chunk number `index` of a large file (artifact::FilePosition).
   Hint<3, ContentId> file = {};
   Hint<3, std::uint32_t> index = {};
@@ -114,7 +115,7 @@ struct TreePiece {
   bool last = false;
 };
 struct ChunksAre {
-  std::string bundle;  ///< artifact::Bundle
+  ByteChain bundle;  ///< artifact::Bundle
   /// For `FetchChunks::results`: the ascending positions of the chunks that are missing or damaged.
   /// The bundle has the others, in order.
   Hint<3, std::vector<std::uint32_t>> unreadable = {};

@@ -48,7 +48,7 @@ bool pays(std::size_t before, std::size_t after) {
   return after + before / 10 <= before && after + block_bytes <= before;
 }
 
-std::string sample_of(std::string_view bytes) {
+std::string sample_of(const ByteChain& bytes) {
   std::string sample;
   for (std::size_t i = 0; i < samples; ++i)
     sample += bytes.substr((bytes.size() - sample_bytes) / (samples - 1) * i, sample_bytes);
@@ -96,14 +96,14 @@ Digest digest_of(std::string_view bytes) {
 
 std::uint64_t quick_sum(std::string_view bytes) { return XXH3_64bits(bytes.data(), bytes.size()); }
 
-Chunk Chunk::of(std::string bytes) {
+Chunk Chunk::of(SharedBytes bytes) {
   assert(!bytes.empty() && bytes.size() <= chunk_size_bytes);
   if (bytes.size() == chunk_size_bytes) keep_large_buffers();
   const Digest id = digest_of(bytes);
   return {id, std::move(bytes)};
 }
 
-Result<Chunk> Chunk::verified(const Digest& id, std::string bytes) {
+Result<Chunk> Chunk::verified(const Digest& id, SharedBytes bytes) {
   if (bytes.empty() || bytes.size() > chunk_size_bytes) {
     return Error{Code::invalid, "chunk " + id.hex() + " has " + std::to_string(bytes.size()) +
                                     " bytes, but must have between 1 and " +
@@ -126,68 +126,76 @@ std::string compress(std::string_view bytes) {
   thread_local const std::unique_ptr<ZSTD_CCtx, decltype(&ZSTD_freeCCtx)> context(ZSTD_createCCtx(),
                                                                                   &ZSTD_freeCCtx);
   assert(context != nullptr);
-  std::string frame(ZSTD_compressBound(bytes.size()), '\0');
-  const std::size_t size = ZSTD_compressCCtx(context.get(), frame.data(), frame.size(),
-                                             bytes.data(), bytes.size(), zstd_level);
+  const std::size_t bound = ZSTD_compressBound(bytes.size());
+  const Buffer frame = allocate_buffer(bound);
+  const std::size_t size =
+      ZSTD_compressCCtx(context.get(), frame.get(), bound, bytes.data(), bytes.size(), zstd_level);
   assert(!ZSTD_isError(size));  // the bound holds
-  frame.resize(size);
-  return frame;
+  return {frame.get(), size};
 }
 
-std::optional<std::string> compress_if_it_pays(std::string_view bytes) {
+std::optional<std::string> compress_if_it_pays(const ByteChain& bytes) {
   if (bytes.size() <= block_bytes) return std::nullopt;
   if (bytes.size() > 2 * samples * sample_bytes &&
       !pays(samples * sample_bytes, compress(sample_of(bytes)).size())) {
     return std::nullopt;
   }
-  std::string frame = compress(bytes);
+  std::string frame = compress(bytes.joined());
   if (!pays(bytes.size(), frame.size())) return std::nullopt;
   return frame;
 }
 
-Result<std::string> decompress(std::string_view frame, std::size_t max_bytes) {
+static Result<SharedBytes> decompress_shared(std::string_view frame, std::size_t max_bytes) {
   const unsigned long long size = ZSTD_getFrameContentSize(frame.data(), frame.size());
   if (size == ZSTD_CONTENTSIZE_UNKNOWN || size == ZSTD_CONTENTSIZE_ERROR || size > max_bytes)
     return Error{Code::invalid,
                  "not a zstd frame of at most " + std::to_string(max_bytes) + " bytes"};
-  std::string bytes(size, '\0');
-  const std::size_t got = ZSTD_decompress(bytes.data(), bytes.size(), frame.data(), frame.size());
-  if (ZSTD_isError(got) || got != bytes.size()) return Error{Code::invalid, "decompression failed"};
-  return bytes;
+  const Buffer bytes = allocate_buffer(size);
+  const std::size_t got = ZSTD_decompress(bytes.get(), size, frame.data(), frame.size());
+  if (ZSTD_isError(got) || got != size) return Error{Code::invalid, "decompression failed"};
+  return SharedBytes(bytes, got);
+}
+
+Result<std::string> decompress(std::string_view frame, std::size_t max_bytes) {
+  const Result<SharedBytes> bytes = decompress_shared(frame, max_bytes);
+  if (!bytes.ok()) return bytes.error();
+  return std::string(bytes.value().view());
 }
 
 void Bundle::add(const Chunk& chunk) {
   assert(has_room_for(chunk));
-  // Once it is clear that the bundle is large, one allocation saves the copies of repeated growth.
-  if (chunks_ > 0 && content_bytes_ > chunk_size_bytes / 16)
-    bytes_.reserve(1 + chunk_size_bytes + most_chunks * bundled_head_bytes);
-  bytes_ += chunk.id().bytes();
-  append_big_endian(bytes_, static_cast<std::uint32_t>(chunk.bytes().size()));
-  bytes_ += chunk.bytes();
+  std::string size;
+  append_big_endian(size, static_cast<std::uint32_t>(chunk.bytes().size()));
+  bytes_.append_copy(chunk.id().bytes());
+  bytes_.append_copy(size);
+  bytes_.append(chunk.shared_bytes());
   ++chunks_;
   content_bytes_ += chunk.bytes().size();
 }
 
-std::string Bundle::close(bool over_network) {
+ByteChain Bundle::close(bool over_network) {
   if (content_bytes_ > chunk_size_bytes / 2) keep_large_buffers();
-  std::string bytes = std::exchange(*this, Bundle()).bytes_;
-  if (over_network)
-    if (const auto frame = compress_if_it_pays(std::string_view(bytes).substr(1)))
-      return '\1' + *frame;
+  const ByteChain content = std::exchange(*this, Bundle()).bytes_;
+  std::optional<std::string> frame = over_network ? compress_if_it_pays(content) : std::nullopt;
+  ByteChain bytes(std::string(1, frame ? '\1' : '\0'));
+  frame ? bytes.append(SharedBytes(*std::move(frame))) : bytes.append(content);
   return bytes;
 }
 
-Result<std::vector<Chunk>> Bundle::open(std::string_view bytes) {
+Result<std::vector<Chunk>> Bundle::open(const ByteChain& bundle) {
+  SharedBytes owner = bundle.joined();
+  std::string_view bytes = owner;
   const Error damaged{Code::invalid, "the received data is not a valid bundle of chunks"};
   if (bytes.size() > chunk_size_bytes / 4) keep_large_buffers();
   const bool is_compressed = bytes.starts_with('\1');
   if (!is_compressed && !bytes.starts_with('\0')) return damaged;
   bytes.remove_prefix(1);
-  Result<std::string> plain = std::string();
   if (is_compressed) {
-    plain = decompress(bytes, chunk_size_bytes + most_chunks * bundled_head_bytes);
+    const auto plain =
+        decompress_shared(bytes, chunk_size_bytes + most_chunks * bundled_head_bytes);
     if (!plain.ok()) return damaged;
-    bytes = plain.value();
+    owner = plain.value();
+    bytes = owner;
   }
   std::vector<Chunk> chunks;
   while (!bytes.empty()) {
@@ -195,7 +203,7 @@ Result<std::vector<Chunk>> Bundle::open(std::string_view bytes) {
     const std::size_t size = read_big_endian<std::uint32_t>(bytes, Digest::size_bytes);
     if (size > bytes.size() - bundled_head_bytes) return damaged;
     Result<Chunk> chunk = Chunk::verified(*Digest::from_bytes(bytes.substr(0, Digest::size_bytes)),
-                                          std::string(bytes.substr(bundled_head_bytes, size)));
+                                          owner.slice(bytes.substr(bundled_head_bytes, size)));
     if (!chunk.ok()) return std::move(chunk).error();
     chunks.push_back(std::move(chunk).value());
     bytes.remove_prefix(bundled_head_bytes + size);

@@ -5,6 +5,7 @@
 
 #include "gpl/artifact/chunk_store.h"
 #include "gpl/core/bytes.h"
+#include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 
@@ -74,7 +75,26 @@ void ChunkIndex::add(const std::string& object, const FileObject::Rows& rows) {
 void ChunkIndex::forget() {
   const std::lock_guard lock(mutex_);
   places_.clear();
+  fresh_stamps_s_.clear();
   loaded_ = false;
+}
+
+void ChunkIndex::set_fresh(const std::string& object, bool is_fresh) {
+  const std::lock_guard lock(mutex_);
+  if (is_fresh)
+    fresh_stamps_s_[object] = posix::wall_clock().since_epoch_ms / 1000 - 2;
+  else
+    fresh_stamps_s_.erase(object);
+}
+
+std::optional<std::int64_t> ChunkIndex::fresh_stamp_ns(const std::string& object) {
+  constexpr std::int64_t max_age_s = 120;
+  const std::lock_guard lock(mutex_);
+  const auto found = fresh_stamps_s_.find(object);
+  if (found == fresh_stamps_s_.end() ||
+      posix::wall_clock().since_epoch_ms / 1000 > found->second + max_age_s)
+    return std::nullopt;
+  return found->second * 1'000'000'000;
 }
 
 void ChunkIndex::insert(const std::string& object, const std::vector<ChunkRow>& rows) {

@@ -42,6 +42,12 @@ class ChunkIndex {
   /// Objects have gone: all is read anew.
   void forget();
 
+  /// A file object is fresh from its creation by this process until it is first linked, `forget`
+  /// is called, or two minutes have passed. Each commit sets the mtime of its data to a stamp in
+  /// the past, so that any later write shows.
+  void set_fresh(const std::string& object, bool is_fresh);
+  std::optional<std::int64_t> fresh_stamp_ns(const std::string& object);
+
  private:
   void insert(const std::string& object, const std::vector<ChunkRow>& rows);
   void insert(const std::string& object, const FileObject::Rows& rows);
@@ -51,6 +57,7 @@ class ChunkIndex {
   std::mutex mutex_;
   bool loaded_ = false;
   std::unordered_map<Digest, Place, DigestHash> places_;
+  std::unordered_map<std::string, std::int64_t> fresh_stamps_s_;
 };
 
 }  // namespace gpl::artifact

@@ -104,14 +104,14 @@ Result<OpenObject> open_object(const StoreFolders& folders, std::string name) {
 }
 
 /// All bytes of the file; fewer when it has become shorter. Code::invalid for what is damage.
-Result<std::string> read_file(const OpenObject& object, std::size_t max_content_bytes) {
+Result<SharedBytes> read_file(const OpenObject& object, std::size_t max_content_bytes) {
   // A frame of what does not compress is a little larger than its content.
   const std::uint64_t limit = max_content_bytes + max_content_bytes / 128 + 1024;
   const auto size = static_cast<std::uint64_t>(object.status.st_size);
   if (!S_ISREG(object.status.st_mode) || size > limit)
     return Error{Code::invalid,
                  "not a regular file of at most " + std::to_string(limit) + " bytes"};
-  std::optional<std::string> bytes = posix::read_bytes(object.file.get(), size);
+  std::optional<SharedBytes> bytes = read_at(object.file.get(), 0, size);
   if (bytes) return std::move(*bytes);
   // A bad sector is damage like any other; a lack of memory, say, is not.
   if (errno == EIO) return Error{Code::invalid, "disk read error"};
@@ -143,7 +143,7 @@ Error object_failure(const StoreFolders& folders, const OpenObject& object, Erro
 
 /// Code::invalid if the chunk is damaged.
 Result<Chunk> read_placed_chunk(int file, const Digest& id, const ChunkIndex::Place& place) {
-  std::optional<std::string> bytes = read_at(file, place.offset, place.size_bytes);
+  std::optional<SharedBytes> bytes = read_at(file, place.offset, place.size_bytes);
   if (!bytes && errno != EIO) return posix::io_error("cannot read " + *place.object);
   if (bytes && quick_sum(*bytes) == place.sum) return Chunk::verified_before(id, std::move(*bytes));
   return Error{Code::invalid, bytes ? "checksum mismatch" : "disk read error"};
@@ -152,7 +152,7 @@ Result<Chunk> read_placed_chunk(int file, const Digest& id, const ChunkIndex::Pl
 /// Code::invalid for what is damage.
 Result<Chunk> read_raw_chunk(const OpenObject& object, const Digest& id,
                              const std::optional<ChunkIndex::Place>& place) {
-  Result<std::string> bytes = read_file(object, chunk_size_bytes);
+  Result<SharedBytes> bytes = read_file(object, chunk_size_bytes);
   if (!bytes.ok()) return std::move(bytes).error();
   if (place && quick_sum(bytes.value()) == place->sum)
     return Chunk::verified_before(id, std::move(bytes).value());
@@ -229,8 +229,9 @@ Result<std::string> load_tree(const StoreFolders& folders, const Digest& id,
                               const StoreLock* lock) {
   Result<OpenObject> object = open_object(folders, tree_name(id));
   if (!object.ok()) return std::move(object).error();
-  Result<std::string> bytes = read_file(object.value(), max_manifest_bytes);
-  if (bytes.ok()) bytes = decompress(bytes.value(), max_manifest_bytes);
+  const Result<SharedBytes> frame = read_file(object.value(), max_manifest_bytes);
+  Result<std::string> bytes =
+      frame.ok() ? decompress(frame.value(), max_manifest_bytes) : frame.error();
   if (bytes.ok() && digest_of(bytes.value()) != id)
     bytes = Error{Code::invalid, "its content does not match its hash"};
   if (!bytes.ok()) return object_failure(folders, object.value(), std::move(bytes).error(), lock);

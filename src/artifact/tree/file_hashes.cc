@@ -13,6 +13,7 @@
 #include <thread>
 #include <utility>
 
+#include "artifact/tree/positional_io.h"
 #include "gpl/artifact/folder.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
@@ -48,7 +49,7 @@ Result<Digest> hash_chunk(int file, const Entry& entry, std::uint64_t index, boo
   if (is_full_hole(file, entry, index)) return zero_chunk_id();
   if (start_sync && entry.size_bytes >= min_early_sync_bytes)
     posix::start_writeback(file, index * chunk_size_bytes, chunk_size_bytes);
-  const std::optional<std::string> bytes = read_chunk_at(file, entry.size_bytes, index);
+  const std::optional<SharedBytes> bytes = read_chunk_at(file, entry.size_bytes, index);
   if (!bytes) return Error{Code::io, "cannot read all of output file " + entry.path};
   return digest_of(*bytes);
 }
@@ -80,11 +81,9 @@ posix::Fd open_own_file(int directory, const std::string& path) {
   return file;
 }
 
-std::optional<std::string> read_chunk_at(int file, std::uint64_t file_bytes, std::uint64_t index) {
+std::optional<SharedBytes> read_chunk_at(int file, std::uint64_t file_bytes, std::uint64_t index) {
   const std::uint64_t size = chunk_size_at(file_bytes, index);
-  if (::lseek(file, static_cast<off_t>(index * chunk_size_bytes), SEEK_SET) < 0)
-    return std::nullopt;
-  std::optional<std::string> bytes = posix::read_bytes(file, size);
+  std::optional<SharedBytes> bytes = read_at(file, index * chunk_size_bytes, size);
   if (bytes && bytes->size() != size) bytes.reset();
   return bytes;
 }

@@ -24,7 +24,10 @@ bool FileLinker::link(int destination) const {
         !convert(object, *name, rows.value()).ok() || !object.matches(entry_))
       return false;
   }
-  return verify(object).ok() && object.link(entry_, destination);
+  // Reading a fresh object again would only check the page cache.
+  const bool is_fresh = object.is_fresh();
+  folders_.index->set_fresh(*name, false);
+  return (is_fresh || verify(object).ok()) && object.link(entry_, destination);
 }
 
 std::optional<std::string> FileLinker::best_object() const {

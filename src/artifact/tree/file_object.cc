@@ -11,6 +11,7 @@
 #include <optional>
 #include <string_view>
 
+#include "artifact/tree/chunk_index.h"
 #include "artifact/tree/parallel.h"
 #include "artifact/tree/positional_io.h"
 #include "gpl/artifact/chunk_store.h"
@@ -101,6 +102,7 @@ Result<FileObject> FileObject::open_for_writing(const StoreFolders& folders,
     const bool created = create_empty_object(scratch, name) &&
                          ::renameat(scratch, name.c_str(), objects, name.c_str()) == 0;
     const int number = errno;
+    if (created) folders.index->set_fresh(name, true);
     if (!created) (void)posix::remove_tree_at(scratch, name);
     if (!created && number != ENOTEMPTY && number != EEXIST)
       return store_error(folders, "cannot write file content", number);
@@ -180,7 +182,7 @@ Result<FileObject::Rows> FileObject::rows() const {
   if (::fstat(list_.get(), &list) != 0 || ::fstat(data_.get(), &data) != 0) return failure("read");
   const std::size_t size = std::min(static_cast<std::size_t>(list.st_size),
                                     std::size_t{FilePosition::max_chunks} * list_row_bytes);
-  const std::optional<std::string> bytes = read_at(list_.get(), 0, size);
+  const std::optional<SharedBytes> bytes = read_at(list_.get(), 0, size);
   if (!bytes) return failure("read");
   Rows rows;
   const auto data_bytes = static_cast<std::uint64_t>(data.st_size);
@@ -203,14 +205,18 @@ std::optional<ChunkRow> FileObject::row(std::uint32_t index) const {
 }
 
 bool FileObject::is_intact(std::uint32_t index, const ChunkRow& row) const {
-  const std::optional<std::string> bytes = read_at(data_.get(), data_offset(index), row.size_bytes);
+  const std::optional<SharedBytes> bytes = read_at(data_.get(), data_offset(index), row.size_bytes);
   return bytes && quick_sum(*bytes) == row.sum;
+}
+
+bool FileObject::is_fresh() const {
+  return folders_->index->fresh_stamp_ns(name_) == posix::mtime_ns(status_of_file(data_));
 }
 
 Status FileObject::write(std::uint32_t index, const Chunk& chunk) {
   if (row(index) || uncommitted_.contains(index))
     return Error{Code::busy, "the position is taken in " + name_};
-  const std::string& bytes = chunk.bytes();
+  const std::string_view bytes = chunk.bytes();
   if (!write_at(data_.get(), data_offset(index), bytes))
     return store_error(*folders_, "cannot write file content", errno);
   posix::start_writeback(data_.get(), data_offset(index), bytes.size());
@@ -219,6 +225,10 @@ Status FileObject::write(std::uint32_t index, const Chunk& chunk) {
 }
 
 Result<FileObject::Rows> FileObject::commit() {
+  if (const std::optional<std::int64_t> stamp = folders_->index->fresh_stamp_ns(name_)) {
+    const timespec times[] = {{0, UTIME_OMIT}, posix::to_timespec(*stamp)};
+    (void)::futimens(data_.get(), times);
+  }
   const bool is_new = status_of_file(list_).st_size == 0;
   if (!posix::sync_data(data_.get()) || (is_new && !posix::sync_file(directory_.get())))
     return failure("sync");

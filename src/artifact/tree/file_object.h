@@ -61,6 +61,8 @@ class FileObject {
   std::optional<ChunkRow> row(std::uint32_t index) const;
   /// Reads the chunk and compares its checksum. May be called on several threads.
   bool is_intact(std::uint32_t index, const ChunkRow& row) const;
+  /// Whether this process has just verified and written all of it (ChunkIndex::set_fresh).
+  bool is_fresh() const;
   /// Marks a chunk as absent.
   Status erase(std::uint32_t index);
   /// Frees the space of uncommitted chunks and of those that `keep` rejects. Removes the object if

@@ -268,7 +268,7 @@ class TreeWriter {
     const Digest& id = entry.chunks[index];
     const Result<StoredChunk> stored = store_.chunk(id, pack);
     if (!stored.ok()) return cannot_make(entry.path, stored.error());
-    const std::string& bytes = stored.value().chunk.bytes();
+    const std::string_view bytes = stored.value().chunk.bytes();
     if (bytes.size() != size_of_chunk(entry, index))
       return cannot_make(entry.path, {Code::invalid, "the size of chunk " + id.hex() +
                                                          " does not match the manifest"});

@@ -7,7 +7,7 @@
 namespace gpl::artifact {
 
 std::optional<Chunk> OutputIndex::Place::read() const {
-  std::optional<std::string> bytes =
+  std::optional<SharedBytes> bytes =
       read_chunk_at(open_own_file(AT_FDCWD, file->path).get(), file->size_bytes, index);
   if (!bytes) return std::nullopt;
   Result<Chunk> chunk = Chunk::verified(*chunk_id_at(file->hash, index), *std::move(bytes));

@@ -6,25 +6,25 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
-#include <string>
 #include <string_view>
+
+#include "gpl/core/shared_bytes.h"
 
 namespace gpl::artifact {
 
 /// Reads `size` bytes at `offset`, or fewer at the end of the file. Sets errno on failure.
-inline std::optional<std::string> read_at(int file, std::uint64_t offset, std::size_t size) {
-  std::string bytes(size, '\0');
+inline std::optional<SharedBytes> read_at(int file, std::uint64_t offset, std::size_t size) {
+  const Buffer bytes = allocate_buffer(size);
   std::size_t done = 0;
   while (done < size) {
     const ssize_t got =
-        ::pread(file, bytes.data() + done, size - done, static_cast<off_t>(offset + done));
+        ::pread(file, bytes.get() + done, size - done, static_cast<off_t>(offset + done));
     if (got < 0 && errno == EINTR) continue;
     if (got < 0) return std::nullopt;
     if (got == 0) break;
     done += static_cast<std::size_t>(got);
   }
-  bytes.resize(done);
-  return bytes;
+  return SharedBytes(bytes, done);
 }
 
 /// Writes all of `bytes` at `offset`. Sets errno on failure.

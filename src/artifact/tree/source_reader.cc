@@ -36,7 +36,7 @@ bool is_hole_at(const SourceFile& source, std::uint64_t offset) {
 
 Status read_piece(const SourceFile& source, SourceReader::Piece& piece) {
   const std::uint64_t offset = piece.index * chunk_size_bytes;
-  std::optional<std::string> bytes =
+  std::optional<SharedBytes> bytes =
       read_at(source.file.get(), offset, std::min(chunk_size_bytes, size_at_open(source) - offset));
   if (!bytes) return Error{Code::io, posix::errno_text(errno)};
   if (!bytes->empty()) piece.chunk = Chunk::of(std::move(*bytes));

@@ -360,7 +360,7 @@ bool differs_from_source(const artifact::Entry& file, const std::string& work,
        ++index) {
     const auto was = artifact::read_chunk_at(before.get(), file.size_bytes, index);
     const auto is = artifact::read_chunk_at(after.get(), file.size_bytes, index);
-    differs = was && is && was != is;
+    differs = was && is && was->view() != is->view();
   }
   struct stat status;
   return differs && ::stat(original.c_str(), &status) == 0 &&

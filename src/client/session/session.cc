@@ -129,7 +129,7 @@ void Session::collect_for(Duration time) {
 
 void Session::send_collected() {
   collecting_.cancel();
-  for (std::string& payload : std::exchange(collected_, {}))
+  for (ByteChain& payload : std::exchange(collected_, {}))
     if (greeted_) connection_->send(std::move(payload));
 }
 
@@ -222,8 +222,8 @@ Status Session::flush(std::size_t at_most_bytes) {
 
 void Session::say(std::uint32_t question, wire::Question body) {
   if (!greeted_) return;
-  Result<std::string> payload =
-      wire::encode_request(wire::ClientMessage{question, std::move(body)}, level_);
+  Result<ByteChain> payload =
+      wire::encode_request<ByteChain>(wire::ClientMessage{question, std::move(body)}, level_);
   if (payload.ok() && payload.value().size() <= wire::frame_limit_bytes)
     return collecting_.pending() ? collected_.push_back(std::move(payload).value())
                                  : connection_->send(std::move(payload).value());
@@ -394,7 +394,8 @@ void Session::listen() {
 
 void Session::received(std::string_view payload) {
   has_spoken_ = true;
-  Result<wire::PeerMessage> message = wire::decode<wire::PeerMessage>(payload);
+  Result<wire::PeerMessage> message =
+      wire::decode<wire::PeerMessage>(payload, connection_->frame_owner());
   if (!message.ok()) {
     return give_up(Error{Code::io, "cannot decode the peer's response: " + message.error().message +
                                        ". The peer may run an incompatible version of gpl"});

@@ -169,7 +169,7 @@ bool ClientSession::is_full() const {
 }
 
 void ClientSession::take(std::string_view payload) {
-  auto message = wire::decode<wire::ClientMessage>(payload);
+  auto message = wire::decode<wire::ClientMessage>(payload, connection_->frame_owner());
   if (!message.ok()) {
     refuse(0, message.error());
     return connection_->close_after_writing();
@@ -313,12 +313,12 @@ void ClientSession::answer(const OpenQuestion& question, wire::Answer answer) {
   reads_.finished(question);
   actions_.answered(question, answer);
   const wire::PeerMessage message{question, std::move(answer)};
-  Result<std::string> encoded = wire::encode_reply(message, level_);
+  Result<ByteChain> encoded = wire::encode_reply<ByteChain>(message, level_);
   if (!encoded.ok())
     return refuse(question, Error{Code::unsupported, "this client is too old for the response: " +
                                                          encoded.error().message +
                                                          ". Upgrade it to gpl " GPL_VERSION});
-  std::string payload = std::move(encoded).value();
+  ByteChain payload = std::move(encoded).value();
   if (payload.size() > wire::frame_limit_bytes)
     return refuse(question,
                   Error{Code::too_large, "response too large (" + format_file_size(payload.size()) +

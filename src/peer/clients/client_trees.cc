@@ -139,7 +139,7 @@ void ClientTrees::fetch(const OpenQuestion& question, wire::FetchChunks& asked) 
   context_.pool.ask(
       ticket_,
       [&store = context_.chunks, ids = std::move(asked.chunks),
-       is_far = session_.connection_->crosses_network()]() -> Result<std::string> {
+       is_far = session_.connection_->crosses_network()]() -> Result<ByteChain> {
         artifact::Bundle bundle;
         for (const ContentId& name : ids) {
           const auto id = artifact::Digest::from_bytes(name);
@@ -152,7 +152,7 @@ void ClientTrees::fetch(const OpenQuestion& question, wire::FetchChunks& asked) 
         }
         return bundle.close(is_far);
       },
-      [this, question](Result<std::string> read) {
+      [this, question](Result<ByteChain> read) {
         if (!read.ok()) return session_.refuse(question, read.error());
         session_.answer(question, wire::ChunksAre{std::move(read).value()});
       },

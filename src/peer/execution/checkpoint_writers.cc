@@ -84,7 +84,7 @@ bool CheckpointWriters::is_log(const std::string& path, bool is_thorough) const 
                                               O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
   for (std::size_t index = 0; index < saved->chunks.size(); ++index) {
     if (index > 0 && !is_thorough) index = saved->chunks.size() - 1;
-    const std::optional<std::string> bytes =
+    const std::optional<SharedBytes> bytes =
         artifact::read_chunk_at(file.get(), saved->size_bytes, index);
     if (!bytes || artifact::digest_of(*bytes) != saved->chunks[index]) return false;
   }

@@ -49,6 +49,8 @@ void Housekeeping::look() {
   if (!tidied_.pending()) {
     tidied_ = deps_.local.loop.after(seconds(60), [] {});
     deps_.data.collect(DataSets::Need::tidy);
+    // malloc keeps the buffers of past transfers for reuse.
+    deps_.pool.submit(posix::release_freed_memory, Pool::Length::lengthy);
   }
   if (!made_room_.pending() && deps_.disk.shortage()) {
     made_room_ = deps_.local.loop.after(make_room_every, [] {});
@@ -82,7 +84,6 @@ void Housekeeping::each_hour() {
       [ages = JobAges(deps_.local.state_folder), kept = deps_.results.jobs(),
        frozen = state != nullptr ? std::optional(state->freeze()) : std::nullopt]() mutable {
         Status looked = ages.look(frozen, kept);
-        posix::release_freed_memory();  // what the buffers of transfers have left
         return std::pair(std::move(ages), std::move(looked));
       },
       [this](std::pair<JobAges, Status> looked) {

@@ -96,7 +96,7 @@ class BundleReading {
     }
     const posix::Fd file = artifact::open_own_file(directory_.get(), location.path);
     if (!file.valid()) return posix::io_error("cannot open output file " + location.path);
-    std::optional<std::string> bytes =
+    std::optional<SharedBytes> bytes =
         artifact::read_chunk_at(file.get(), source.file_bytes, location.index);
     if (!bytes) return Error{Code::invalid, "cannot read output file " + location.path};
     // The receiver verifies every chunk anyway.

@@ -65,7 +65,7 @@ Status set_pins(const artifact::ChunkStore& store, const std::vector<artifact::P
 /// A received bundle. The first thread that needs its chunks verifies them, and others wait for it.
 class ReceivedBundle {
  public:
-  ReceivedBundle(std::string bytes, const std::optional<artifact::FilePosition>& position)
+  ReceivedBundle(ByteChain bytes, const std::optional<artifact::FilePosition>& position)
       : bytes_(std::move(bytes)), position_(position) {}
 
   const Result<std::vector<artifact::Chunk>>& chunks() {
@@ -77,7 +77,7 @@ class ReceivedBundle {
 
  private:
   std::mutex mutex_;
-  std::string bytes_;
+  ByteChain bytes_;
   std::optional<artifact::FilePosition> position_;
   std::optional<Result<std::vector<artifact::Chunk>>> chunks_;
 };
@@ -245,7 +245,7 @@ void TreeIntake::ask(std::vector<ContentId> ids, Asked done) {
                std::move(done));
 }
 
-void TreeIntake::put(std::string bundle, const ContentId& file, std::uint32_t index) {
+void TreeIntake::put(ByteChain bundle, const ContentId& file, std::uint32_t index) {
   const std::size_t bytes = bundle.size();
   std::optional<artifact::FilePosition> position;
   if (!file.empty()) position = {artifact::digest_of(salt_ + file), index};

@@ -85,7 +85,7 @@ class TreeIntake {
   /// then nothing more is taken.
   /// Bundles are verified in parallel and written in order. `file` and `index` are those of
   /// wire::PutChunks.
-  void put(std::string bundle, const ContentId& file = {}, std::uint32_t index = 0);
+  void put(ByteChain bundle, const ContentId& file = {}, std::uint32_t index = 0);
   void put_manifest(const std::string& piece);
   /// TreeKept: whole, pinned, and survives a power loss. After that, or an error, the next tree
   /// begins. Code::invalid, too_large, io.
