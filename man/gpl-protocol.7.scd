@@ -394,10 +394,13 @@ Final response
 	Unix socket, the peer ignores _user_ and gets the user from the kernel.
 
 *1 ask chunks* (chunks...,
-upload bytes@5)
+upload bytes@5, forward for?@5)
 	Asks which of these chunks (32-byte IDs) are missing from the peer's store.
 	Response: chunks missing.
 	A request without chunks is refused, as by a full peer, unless _upload bytes_ would fit.
+	_Forward for_ is a job's requirement. Until the next commit, the peer may then upload
+	the chunks of large files to that job's likely second holder. _Upload bytes_ then
+	applies only to that holder, which refuses unless it has that much space to spare.
 
 *2 put chunks* (bundle, file@3, index@3)
 	Uploads up to 4096 chunks of at most 4 MiB in total. The bundle starts with one

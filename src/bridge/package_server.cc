@@ -93,6 +93,8 @@ client::CallList package_calls(const Json& asked, std::vector<std::string> recor
   if (asked.contains("stream")) calls.format = CallFormat::streamed;
   if (asked.contains("actor")) calls.format = CallFormat::actor;
   calls.fails_without_files = true;
+  if (const Json& shared = header["shared"]; shared.is_array())
+    calls.segments = shared.at(1).get<std::string>();
   calls.restarts = asked.value("restarts", 0U);
   return calls;
 }

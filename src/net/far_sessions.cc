@@ -191,14 +191,14 @@ FarSessions::~FarSessions() {
   state_->fars.clear();
 }
 
-FarSessions::Number FarSessions::ask(PeerId peer, const wire::Question& question, Told told) {
+FarSessions::Number FarSessions::ask(PeerId peer, wire::Question question, Told told) {
   Number number = 0;
   while (number == 0 || state_->asked.contains(number)) number = ++state_->last_number;
   State::Far& far = state_->far_with(peer);
   ++far.open;
   if (far.greeted) far.timer.cancel();
   state_->asked.emplace(number, State::Asked{peer, wire::Course(question), std::move(told)});
-  state_->send(far, {number, question});
+  state_->send(far, {number, std::move(question)});
   return number;
 }
 

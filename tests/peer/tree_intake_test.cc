@@ -89,6 +89,26 @@ const artifact::Manifest two_files{{tree_file("a", "alpha"), tree_file("b", "bet
 
 }  // namespace
 
+TEST_CASE("a pull takes over a forwarded file's object, and no other file gets it") {
+  IntakeParts parts;
+  parts.store.enable_file_objects();
+  const TreeIntake::TakeOver take_over = parts.intake->allow_take_over();
+  const artifact::Digest digest = artifact::digest_of("second");
+  const ContentId id(digest.bytes());
+  parts.intake->put(bundled(id, "second"), "file", 1);
+  artifact::TreeEntry file;
+  file.chunks = {artifact::digest_of("first")};
+  CHECK_FALSE(take_over(file).has_value());
+  REQUIRE(parts.ask({id}).ok());
+  file.chunks.push_back(digest);
+  CHECK(take_over(file).has_value());
+  CHECK(parts.store.has(digest));
+  CHECK_FALSE(parts.ask({id}).ok());
+  CHECK(parts.owners().empty());
+  file.chunks.front() = artifact::digest_of("other");
+  CHECK_FALSE(take_over(file).has_value());
+}
+
 TEST_CASE("a tree that was brought in is whole, and pinned for its client") {
   IntakeParts parts;
   const auto missing = parts.ask({id_of("alpha"), id_of("beta"), id_of("alpha")});

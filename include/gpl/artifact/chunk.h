@@ -70,6 +70,9 @@ class Chunk {
   /// A full chunk of zeros: what the holes of sparse files are made of.
   static Chunk zeros();
 
+  /// The quick_sum of the bytes. The first call computes it, and must not race with another.
+  std::uint64_t sum() const { return sum_ ? *sum_ : sum_.emplace(quick_sum(bytes())); }
+
   const Digest& id() const { return id_; }
   std::string_view bytes() const { return bytes_; }
   const SharedBytes& shared_bytes() const { return bytes_; }
@@ -77,6 +80,7 @@ class Chunk {
  private:
   Chunk(const Digest& id, SharedBytes bytes) : id_(id), bytes_(std::move(bytes)) {}
 
+  mutable std::optional<std::uint64_t> sum_;
   Digest id_;
   SharedBytes bytes_;
 };

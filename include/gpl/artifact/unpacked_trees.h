@@ -33,7 +33,11 @@ class UnpackedTrees {
     std::function<Status(const Manifest&, const std::string& made, const std::string& path)> finish;
     /// Of one that a job may have written to after all; else it is made anew.
     std::function<bool(const std::string& path)> is_intact = {};
+    bool links_into_store = false;  ///< only for files that no job writes to
   };
+  /// The form of a function's arguments. Only gpl's runner opens them. It maps them copy-on-write,
+  /// and its shared flock keeps the store from changing a file after the tree is gone.
+  static Form arguments_form();
   /// Its path, if it is there as it is.
   std::optional<std::string> find(const Digest& tree, const std::string& directory = {});
   /// Whether the plain form links to a file that the store has found damaged. Running jobs may use

@@ -28,7 +28,8 @@ class CallValues {
 
   /// Uploads the contents of `directory`, which may be "", and `files` as one tree. A path in
   /// `files` must never get other content, because it is hashed only once.
-  Result<DataSet> upload(const std::string& directory, const std::vector<std::string>& files);
+  Result<DataSet> upload(const std::string& directory, const std::vector<std::string>& files,
+                         const Requirement& needs);
 
   /// Notes that a job has left its return value on its worker, as the output file `value_path`.
   void add_stored(JobId job) { stored_.insert(job); }

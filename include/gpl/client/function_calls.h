@@ -9,6 +9,7 @@
 #include "gpl/client/build_watch.h"
 #include "gpl/client/call_values.h"
 #include "gpl/client/submission.h"
+#include "gpl/client/value_spool.h"
 #include "gpl/config/configuration.h"
 
 namespace gpl::client {
@@ -33,6 +34,8 @@ struct CallList {
   /// Whether a failed download of output files replaces the job's last value with an error. It is
   /// for callers that do not see the exit status.
   bool fails_without_files = false;
+  /// The directory for large return values: see ValueSpool.
+  std::string segments = {};
 };
 
 /// Explains why a task with this outcome has left a call without an answer.
@@ -97,6 +100,7 @@ class FunctionCalls {
   struct Stream {
     std::uint64_t offset = 0;
     std::string rest;  ///< of stdout: no whole answer yet
+    ValueSpool spool;
   };
   /// What is known about the output files of the job that has ended.
   enum class Files { possible, checking, none };

@@ -39,7 +39,7 @@ class FarSessions {
   FarSessions(const FarSessions&) = delete;
   FarSessions& operator=(const FarSessions&) = delete;
 
-  [[nodiscard]] Number ask(PeerId peer, const wire::Question& question, Told told);
+  [[nodiscard]] Number ask(PeerId peer, wire::Question question, Told told);
   /// Asks one after the other until one answers with a T. Told which, or why the last one did not;
   /// at once where there is none to ask.
   template <class T>

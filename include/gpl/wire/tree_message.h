@@ -20,6 +20,9 @@ namespace gpl::wire {
 struct AskChunks {
   std::vector<ContentId> chunks;
   Hint<5, std::uint64_t> upload_bytes = {};  ///< refuses the request if these would not fit
+  /// Asks the peer to forward this tree's large files to the likely second holder of such a job.
+  /// `upload_bytes` then applies to that holder.
+  Hint<5, std::optional<Requirement>> forward_for = {};
 };
 /// Not answered: one that is refused (it is not what it says) ends the intake, and CommitTree is
 /// refused for its reason.

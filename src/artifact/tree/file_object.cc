@@ -112,7 +112,7 @@ Result<FileObject> FileObject::open_for_writing(const StoreFolders& folders,
   if (!opened.ok()) return opened.error().code == Code::not_found ? in_use : opened.error();
   FileObject& object = opened.value();
   if (::flock(object.list_.get(), LOCK_SH | LOCK_NB) != 0 ||
-      status_of_file(object.data_).st_nlink != 1)
+      status_of_file(object.data_).st_nlink != 1 || object.is_linked())
     return in_use;
   (void)::fchmod(object.data_.get(), 0600);  // an earlier link may have made it read-only
   object.data_ = open_in(object.directory_, "data", O_RDWR);
@@ -220,7 +220,7 @@ Status FileObject::write(std::uint32_t index, const Chunk& chunk) {
   if (!write_at(data_.get(), data_offset(index), bytes))
     return store_error(*folders_, "cannot write file content", errno);
   posix::start_writeback(data_.get(), data_offset(index), bytes.size());
-  uncommitted_[index] = {chunk.id(), static_cast<std::uint32_t>(bytes.size()), quick_sum(bytes)};
+  uncommitted_[index] = {chunk.id(), static_cast<std::uint32_t>(bytes.size()), chunk.sum()};
   return success();
 }
 
@@ -249,7 +249,14 @@ bool FileObject::try_exclusive_lock() const {
   return ::flock(list_.get(), LOCK_EX | LOCK_NB) == 0 && status_of_file(list_).st_nlink > 0;
 }
 
-bool FileObject::is_linked() const { return status_of_file(data_).st_nlink > 1; }
+bool FileObject::is_linked() const {
+  const struct stat data = status_of_file(data_);
+  if (data.st_nlink > 1) return true;
+  if ((data.st_mode & S_IWUSR) != 0) return false;
+  // A runner may still map a read-only argument whose link is gone.
+  const posix::Fd probe = open_in(directory_, "data", O_RDONLY);
+  return ::flock(probe.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+}
 
 Status FileObject::trim(const std::function<bool(const Digest&)>& keep) {
   uncommitted_.clear();

@@ -38,7 +38,7 @@ std::string object_name_of(const OutputFile& file) {
 }
 
 ChunkRow row_of(const Chunk& chunk) {
-  return {chunk.id(), static_cast<std::uint32_t>(chunk.bytes().size()), quick_sum(chunk.bytes())};
+  return {chunk.id(), static_cast<std::uint32_t>(chunk.bytes().size()), chunk.sum()};
 }
 
 /// The disk works while more comes in, and the sync has little to wait for.

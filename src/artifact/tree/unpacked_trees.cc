@@ -101,6 +101,14 @@ UnpackedTrees::UnpackedTrees(const ChunkStore& store, std::string folder, const 
       above_(std::move(folder)),
       folder_(above_ + "/" + digest_of(boot).hex().substr(0, 8)) {}
 
+UnpackedTrees::Form UnpackedTrees::arguments_form() {
+  const auto make_read_only = [](Manifest& manifest) {
+    for (TreeEntry& entry : manifest.entries)
+      if (FilePosition::applies_to(entry.size_bytes)) entry.mode &= ~0222U;
+  };
+  return {"in", make_read_only, {}, {}, true};
+}
+
 std::string UnpackedTrees::path_of(const Digest& tree, const std::string& form) const {
   return folder_ + "/" + tree.hex() + form;
 }
@@ -148,7 +156,12 @@ bool UnpackedTrees::is_damaged(const Digest& tree, const Manifest& manifest,
 Result<std::string> UnpackedTrees::unpack(const Digest& tree, const Form& form,
                                           const std::function<bool()>& interrupted) {
   const std::string path = path_of(tree, form.name);
-  return find_or_make(path, form, [&]() -> Status {
+  Form checked = form;
+  if (form.links_into_store && store_.has_missed_content())
+    checked.is_intact = [stored = store_.tree(tree)](const std::string& root) {
+      return !stored.ok() || has_intact_large_files(root, stored.value());
+    };
+  return find_or_make(path, checked, [&]() -> Status {
     Result<Manifest> manifest = store_.tree(tree);
     if (!manifest.ok()) return std::move(manifest).error();
     if (form.adjust) form.adjust(manifest.value());
@@ -203,7 +216,8 @@ Result<std::string> UnpackedTrees::find_or_make(const std::string& path, const F
 Status UnpackedTrees::make(const Manifest& manifest, const std::string& path, const Form& form,
                            const std::function<bool()>& interrupted) const {
   // Jobs reach the plain form only through an overlay or a copy. They can write to the others.
-  const StoreLinks links = form.name.empty() ? StoreLinks::allowed : StoreLinks::forbidden;
+  const StoreLinks links =
+      form.name.empty() || form.links_into_store ? StoreLinks::allowed : StoreLinks::forbidden;
   const std::string part = path + unfinished;
   Status made = posix::remove_tree_at(AT_FDCWD, part);
   // One that is there has been written to.

@@ -85,7 +85,8 @@ bool CallValues::keep_local(const std::vector<std::string>& files, bool is_singl
 }
 
 Result<DataSet> CallValues::upload(const std::string& directory,
-                                   const std::vector<std::string>& files) {
+                                   const std::vector<std::string>& files,
+                                   const Requirement& needs) {
   const Result<std::vector<artifact::Entry>> entries = list_arguments(directory, files);
   if (!entries.ok()) return entries.error();
   artifact::StatCache cache;
@@ -96,6 +97,7 @@ Result<DataSet> CallValues::upload(const std::string& directory,
   DataSet set{DataSet::Kind::arguments, "", "", 0};
   const Status uploaded = upload_with_retries(session_, [&]() -> Status {
     TreeUpload upload(session_, "arguments", voice_);
+    upload.forward_for(needs, entries.value());
     const Result<artifact::TreeSnapshot> taken = artifact::snapshot_tree(
         directory.empty() ? "/" : directory, entries.value(), &cache, upload, {}, {});
     if (!taken.ok()) return taken.error();

@@ -125,8 +125,8 @@ Status FunctionCalls::add_arguments(JobDescription& job) {
                         values_->keep_local(calls_.files, !is_spread(job), job.requirement);
   const bool uploads_files = !is_local && calls_.format != CallFormat::streamed;
   if (calls_.folder.empty() && (!uploads_files || calls_.files.empty())) return success();
-  Result<DataSet> set =
-      values_->upload(calls_.folder, uploads_files ? calls_.files : std::vector<std::string>());
+  Result<DataSet> set = values_->upload(
+      calls_.folder, uploads_files ? calls_.files : std::vector<std::string>(), job.requirement);
   if (!set.ok()) return set.error();
   set.value().name = job.spec.command.front();
   std::vector<DataSet>& sets = job.requirement.data;
@@ -293,7 +293,16 @@ void FunctionCalls::take_output(wire::Output output) {
   if (output.at.stream == wire::OutputStream::err) return told_.printed(output.data);
   if (has_gap)
     refused_ = Error{Code::io, "some return values were lost because the worker's disk was full"};
-  if (!refused_) take_answers(stream.rest += output.data);
+  if (refused_) return;
+  // A later attempt repeats answers, and nothing would delete their segments.
+  const std::string_view head = std::string_view(stream.rest).substr(0, 32);
+  const auto number = number_in<std::size_t>(head.substr(0, head.find(' ')));
+  const bool is_new = number && *number < open_.size() && !answered_[open_[*number]];
+  if (Status added = stream.spool.append(stream.rest, output.data, is_new ? calls_.segments : "");
+      added.ok())
+    take_answers(stream.rest);
+  else
+    refused_ = std::move(added).error();
 }
 
 /// Each is a line "NUMBER KIND SIZE" and so many bytes. Other lines were printed while Python

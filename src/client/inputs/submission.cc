@@ -45,6 +45,7 @@
 namespace gpl::client {
 namespace {
 
+constexpr const char* task_files_suffix = "/tasks/";
 constexpr Duration told_after = seconds(3);
 
 using artifact::Digest;
@@ -458,7 +459,8 @@ Status Submission::take_directory(Session* session, std::vector<artifact::Note>&
     shared = selection_.entries;
     const std::vector<artifact::Entry> own = extract_task_files(shared, task_paths_, request_);
     add_shared_output_directories(shared, request_.job.spec);
-    const Result<Tree> tree = take_tree(session, request_.source, own, notes, voice, "/tasks/");
+    const Result<Tree> tree =
+        take_tree(session, request_.source, own, notes, voice, task_files_suffix);
     if (!tree.ok()) return tree.error();
     const std::string first = placed_path(request_.source, task_paths_.front()).value_or("");
     request_.job.requirement.data.push_back({DataSet::Kind::task_files,
@@ -484,6 +486,9 @@ Result<Submission::Tree> Submission::take_tree(Session* session, const std::stri
   artifact::StatCache cache = artifact::StatCache::load(request_.cache_folder, cached);
   std::optional<TreeUpload> upload;
   if (session != nullptr) upload.emplace(*session, root.substr(root.rfind('/') + 1), voice);
+  // No worker needs all files of the tasks.
+  if (upload && cache_suffix != task_files_suffix)
+    upload->forward_for(request_.job.requirement, entries);
   NoSink nowhere;
   const auto hash = [&]() -> Result<artifact::Manifest> {
     auto hashed = artifact::snapshot_tree(root, entries, &cache, nowhere, posix::wall_clock(), {});

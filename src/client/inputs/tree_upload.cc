@@ -69,6 +69,16 @@ Status TreeUpload::find_room(const std::vector<artifact::Entry>& entries,
   return accepted.ok() ? still_there() : accepted.error();
 }
 
+void TreeUpload::forward_for(const Requirement& needs,
+                             const std::vector<artifact::Entry>& entries) {
+  constexpr std::uint64_t min_forwarded_bytes = std::uint64_t{64} << 20U;
+  std::uint64_t bytes = 0;
+  for (const artifact::Entry& entry : entries) bytes += entry.disk_bytes;
+  if (bytes >= min_forwarded_bytes &&
+      session_.level() >= decltype(wire::AskChunks::forward_for)::added_in)
+    forward_request_ = wire::AskChunks{{}, bytes, std::optional(needs)};
+}
+
 Status TreeUpload::put(const artifact::Chunk& chunk) {
   if (!bundle_.has_room_for(chunk))
     if (Status sent = close_bundle(); !sent.ok()) return sent;
@@ -78,6 +88,9 @@ Status TreeUpload::put(const artifact::Chunk& chunk) {
 
 Status TreeUpload::put_at(const artifact::Chunk& chunk, const artifact::FilePosition& position) {
   if (session_.level() < decltype(wire::PutChunks::file)::added_in) return put(chunk);
+  constexpr std::size_t small_edit_chunks = 3;
+  if (file_chunks_++ == small_edit_chunks && forward_request_)
+    (void)session_.ask(*forward_request_, [](wire::Answer&&) {});
   if (Status sent = close_bundle(); !sent.ok()) return sent;
   bundle_.add(chunk);
   return close_bundle({{}, ContentId(position.file.bytes()), position.index});

@@ -34,6 +34,8 @@ class TreeUpload : public artifact::ChunkSink {
   /// another peer (Code::busy), or this fails. `hash` is called only if `entries` might not fit.
   Status find_room(const std::vector<artifact::Entry>& entries,
                    const std::function<Result<artifact::Manifest>()>& hash);
+  /// If `entries` are large, lets the peer forward them to the job's likely worker as they arrive.
+  void forward_for(const Requirement& needs, const std::vector<artifact::Entry>& entries);
 
   /// Puts the manifest of what was put. Code::busy also when the peer lacks chunks of it after all.
   Result<ContentId> commit(const artifact::Manifest& manifest);
@@ -64,6 +66,8 @@ class TreeUpload : public artifact::ChunkSink {
   ContentId tree_;                                   ///< its ID
   ContentId sent_;                                   ///< the tree whose manifest the peer holds
   bool is_kept_ = false;                             ///< the peer has all of it
+  std::optional<wire::AskChunks> forward_request_;
+  std::size_t file_chunks_ = 0;  ///< calls of `put_at`
   std::string what_;
   TransferLine line_;
 };

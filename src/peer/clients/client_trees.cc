@@ -2,6 +2,10 @@
 
 #include <utility>
 
+#include "gpl/core/copies.h"
+#include "gpl/core/fair_share.h"
+#include "gpl/core/scheduler.h"
+#include "gpl/posix/clock.h"
 #include "peer/clients/client_session.h"
 #include "peer/clients/jobs/admission.h"
 
@@ -61,7 +65,45 @@ void ClientTrees::refuse_as_full(const OpenQuestion& question, const Error& shor
   session_.answer(question, disk_full_refusal(context_.local.identity, shortage));
 }
 
+/// The target is the peer that would get the first copy if the job were submitted now.
+void ClientTrees::start_forward(const Requirement& needs, std::uint64_t bytes) {
+  const SessionContext& cluster = session_.context_;
+  const ClusterState* state = cluster.replicated.state();
+  if (state == nullptr ||
+      state->feature_level() < decltype(wire::AskChunks::forward_for)::added_in ||
+      !validate(needs).ok())
+    return;
+  JobDescription job;
+  job.requirement = needs;
+  job.submitted_by = session_.user_name();
+  const Submitter& owner = session_.submitter();
+  PeerId preferred = cluster.replicated.consensus().facts().leader;
+  for (const command::Placing& placing :
+       place_at_submit(*state, job, posix::wall_clock(), {}, owner.peer, person_of(owner, job)))
+    if (placing.peer != context_.local.identity.peer) preferred = placing.peer;
+  // Machines with the role worker are not among the trusted ones.
+  const std::vector<PeerId> peers = first_copy_candidates(*state, cluster.mesh.trusted(preferred));
+  if (peers.empty() || bytes == 0) return;
+  posix::Loop& loop = context_.local.loop;
+  forward_ = std::make_unique<UploadForward>(
+      loop, context_.pool, connect_by_mesh(loop, cluster.mesh), peers.front(), bytes);
+  intake().on_file_chunk = [this](auto chunk, const artifact::FilePosition& position) {
+    if (forward_) forward_->add(std::move(chunk), position);
+  };
+}
+
 void ClientTrees::ask(const OpenQuestion& question, wire::AskChunks& asked) {
+  if (*asked.forward_for) {
+    start_forward(**asked.forward_for, *asked.upload_bytes);
+    return session_.answer(question, wire::ChunksMissing{});
+  }
+  // A forwarded upload may never be used, so nothing is evicted for it.
+  if (session_.caller().is_peer && *asked.upload_bytes > 0) {
+    if (!context_.pulls.has_spare_room(*asked.upload_bytes))
+      return session_.refuse(question, Error{Code::io, "the disk has no space to spare"});
+    if (!intake_) context_.pulls.add_forwarded(intake().allow_take_over());
+    return find_missing(question, std::move(asked.chunks));
+  }
   InputEviction& eviction = context_.eviction;
   if (asked.chunks.empty()) {
     const std::uint64_t bytes = std::min(*asked.upload_bytes, std::uint64_t{1} << 60U);
@@ -95,12 +137,15 @@ void ClientTrees::put(wire::PutChunks& asked) {
 void ClientTrees::put(const wire::PutManifest& asked) { intake().put_manifest(asked.piece); }
 
 void ClientTrees::commit(const OpenQuestion& question) {
+  if (forward_) forward_->stop();
   if (failed_) {
+    forward_.reset();
     refuse_as_full(question, *std::exchange(failed_, std::nullopt));
     kept_.clear();
     return intake_.reset();
   }
   intake().commit(session_.guarded([this, question](Result<TreeIntake::Answer> committed) {
+    forward_.reset();
     if (const auto full = context_.disk.shortage(); full && !committed.ok())
       return refuse_as_full(question, *full);
     if (!committed.ok()) return session_.refuse(question, committed.error());

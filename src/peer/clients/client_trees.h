@@ -14,6 +14,7 @@
 #include "peer/clients/answering.h"
 #include "peer/storage/tree_intake.h"
 #include "peer/storage/tree_overlay.h"
+#include "peer/storage/upload_forward.h"
 
 namespace gpl::peer {
 
@@ -49,6 +50,7 @@ class ClientTrees {
 
  private:
   TreeIntake& intake();
+  void start_forward(const Requirement& needs, std::uint64_t bytes);
   bool has_access(const ContentId& tree);
   void find_missing(const OpenQuestion& question, std::vector<ContentId> chunks);
   void refuse_as_full(const OpenQuestion& question, const Error& shortage);
@@ -56,7 +58,8 @@ class ClientTrees {
   ClientSession& session_;
   const TreesContext& context_;
   std::unique_ptr<TreeIntake> intake_;
-  std::optional<Error> failed_;  ///< nothing more is taken in until it is told
+  std::unique_ptr<UploadForward> forward_;  ///< of the current tree
+  std::optional<Error> failed_;             ///< nothing more is taken in until it is told
   std::set<ContentId> kept_;
   std::set<ContentId> of_own_jobs_;  ///< the client may name these after the job has expired
   Ticket ticket_;

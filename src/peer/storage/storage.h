@@ -1,5 +1,6 @@
 #pragma once
 
+#include <deque>
 #include <memory>
 
 #include "gpl/artifact/chunk_store.h"
@@ -78,6 +79,7 @@ class Storage {
   JobSecrets secrets_;
   RecentUploads uploads_;
   FarSessions bulk_;  ///< separate connections, so that output does not wait behind trees
+  std::deque<FarSessions> lanes_;  ///< further connections for large pulls
   TreePulls pulls_;
   JobTrees trees_;
   DataSets data_;

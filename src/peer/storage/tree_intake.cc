@@ -71,6 +71,8 @@ class ReceivedBundle {
   const Result<std::vector<artifact::Chunk>>& chunks() {
     const std::lock_guard lock(mutex_);
     if (!chunks_) chunks_ = artifact::Bundle::open(std::exchange(bytes_, {}));
+    if (chunks_->ok())  // This spares the one thread that writes.
+      for (const artifact::Chunk& chunk : chunks_->value()) (void)chunk.sum();
     return *chunks_;
   }
   const std::optional<artifact::FilePosition>& position() const { return position_; }
@@ -106,10 +108,13 @@ struct TreeIntake::State {
   void put(ReceivedBundle& bundle);
   Result<Answer> commit(std::string encoded, bool manifest_too_large);
   void unpin_all();
+  void close();
+  std::optional<artifact::Digest> take_over(const artifact::TreeEntry& file);
 
   const artifact::ChunkStore& store;
   const std::string owner;
-  // Of the intake's work, one at a time.
+  bool is_forwarded = false;
+  std::mutex work_mutex;  // guards the next four, because `close` runs outside the strand
   std::optional<artifact::Intake> intake;
   std::optional<artifact::Manifest> manifest;  // of a commit that lacked chunks
   std::string encoded_manifest;
@@ -126,7 +131,32 @@ struct TreeIntake::State {
   std::mutex mutex_;
   std::vector<artifact::Digest> pinned_;
   bool client_gone_ = false;
+  std::map<artifact::Digest, artifact::FilePosition> forwarded_;  // by chunk
+  std::map<artifact::Digest, artifact::Digest> taken_over_;       // the file_id of each object
 };
+
+void TreeIntake::State::close() {
+  const std::lock_guard lock(work_mutex);
+  if (intake) (void)intake->commit();
+  intake.reset();
+  failed = Error{Code::io, "the peer now fetches these files itself"};
+}
+
+std::optional<artifact::Digest> TreeIntake::State::take_over(const artifact::TreeEntry& file) {
+  std::unique_lock lock(mutex_);
+  for (std::size_t index = 0; index < file.chunks.size(); ++index) {
+    const auto found = forwarded_.find(file.chunks[index]);
+    if (found == forwarded_.end() || found->second.index != index) continue;
+    const artifact::Digest object = found->second.file;
+    // Pulls of two different files must never write to one object.
+    const artifact::Digest content = artifact::file_id(file);
+    if (taken_over_.try_emplace(object, content).first->second != content) break;
+    lock.unlock();
+    close();
+    return object;
+  }
+  return std::nullopt;
+}
 
 Status TreeIntake::State::begin() {
   if (failed) return *failed;
@@ -145,6 +175,7 @@ void TreeIntake::State::end() {
 }
 
 Result<std::vector<ContentId>> TreeIntake::State::missing(const std::vector<ContentId>& ids) {
+  const std::lock_guard lock(work_mutex);
   std::vector<artifact::Digest> digests;
   digests.reserve(ids.size());
   for (const ContentId& id : ids) {
@@ -170,13 +201,21 @@ Status TreeIntake::State::put_all(ReceivedBundle& bundle) {
 }
 
 void TreeIntake::State::put(ReceivedBundle& bundle) {
+  const std::lock_guard work_lock(work_mutex);
   const Status taken = put_all(bundle);
+  if (taken.ok() && is_forwarded && bundle.position()) {
+    const std::lock_guard lock(mutex_);
+    for (const artifact::Chunk& chunk : bundle.chunks().value())
+      if (chunk.id() != artifact::zero_chunk_id())
+        forwarded_.emplace(chunk.id(), *bundle.position());
+  }
   if (taken.ok() || failed) return;
   failed = taken.error();
   intake.reset();  // what was put is of no use any more, and takes space
 }
 
 Result<TreeIntake::Answer> TreeIntake::State::commit(std::string encoded, bool manifest_too_large) {
+  const std::lock_guard lock(work_mutex);
   Status ready = manifest_too_large ? Status(too_large()) : begin();
   if (ready.ok() && (!encoded.empty() || !manifest)) {
     Result<artifact::Manifest> decoded = artifact::decode_manifest(encoded);
@@ -237,7 +276,14 @@ TreeIntake::TreeIntake(Pool& pool, const artifact::ChunkStore& store, TreePins& 
 
 TreeIntake::~TreeIntake() {
   strand_.reset();  // so that the state ends on the pool: it may have files to remove
+  if (state_->is_forwarded)
+    pool_.submit([state = state_] { state->close(); }, Pool::Length::lengthy);
   pins_.after_pins([state = std::move(state_)] { state->unpin_all(); });
+}
+
+TreeIntake::TakeOver TreeIntake::allow_take_over() {
+  state_->is_forwarded = true;
+  return [state = state_](const artifact::TreeEntry& file) { return state->take_over(file); };
 }
 
 void TreeIntake::ask(std::vector<ContentId> ids, Asked done) {
@@ -258,8 +304,19 @@ void TreeIntake::put(ByteChain bundle, const ContentId& file, std::uint32_t inde
           if (const auto waiting = weak.lock()) (void)waiting->chunks();
         },
         Pool::Length::lengthy);
-  strand_->submit([state = state_, received] { state->put(*received); },
-                  [this, bytes] { taken(bytes); }, Pool::length_of(bytes));
+  using SharedChunk = std::shared_ptr<const artifact::Chunk>;
+  strand_->ask(
+      [state = state_, received, reports = position && on_file_chunk]() -> SharedChunk {
+        state->put(*received);
+        if (!reports || !received->chunks().ok() || received->chunks().value().size() != 1)
+          return {};
+        return {received, received->chunks().value().data()};
+      },
+      [this, bytes, position](SharedChunk chunk) {
+        if (chunk) on_file_chunk(std::move(chunk), *position);
+        taken(bytes);
+      },
+      Pool::length_of(bytes));
   queued_bytes_ += bytes;
   if (high_ || queued_bytes_ <= high_water_bytes) return;
   high_ = true;

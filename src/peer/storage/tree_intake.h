@@ -91,6 +91,17 @@ class TreeIntake {
   /// begins. Code::invalid, too_large, io.
   void commit(Committed done);
 
+  /// Is called after a chunk of a large file was verified. It applies to later calls of `put`.
+  std::function<void(std::shared_ptr<const artifact::Chunk>, const artifact::FilePosition&)>
+      on_file_chunk;
+
+  /// If the intake has chunks of this file, commits them, refuses further ones, and returns the
+  /// FilePosition::file under which the rest belongs. It waits for the disk, and may be called on
+  /// any thread, also after the intake has ended.
+  using TakeOver = std::function<std::optional<artifact::Digest>(const artifact::TreeEntry&)>;
+  /// For an upload that another peer forwards. Call it first.
+  TakeOver allow_take_over();
+
   /// Content that has not been written yet.
   std::size_t queued_bytes() const { return queued_bytes_; }
 

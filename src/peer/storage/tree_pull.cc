@@ -25,7 +25,18 @@ constexpr Duration shared_pull_commit_interval = milliseconds(100);
 
 using PullPlan = Result<std::vector<TreePull::Part>>;
 
-PullPlan missing_parts(const artifact::ChunkStore& store, const artifact::Manifest& manifest) {
+using ForwardedUploads = std::vector<TreeIntake::TakeOver>;
+
+PullPlan missing_parts(const artifact::ChunkStore& store, const artifact::Manifest& manifest,
+                       const ForwardedUploads& forwarded) {
+  // A file that was forwarded in part is completed in the same object, so that it can be linked.
+  std::map<const artifact::TreeEntry*, artifact::Digest> objects;
+  for (const artifact::TreeEntry& entry : manifest.entries) {
+    if (!artifact::FilePosition::applies_to(entry.size_bytes)) continue;
+    for (const TreeIntake::TakeOver& take_over : forwarded)
+      if (const auto object = take_over(entry)) objects.emplace(&entry, *object);
+    objects.emplace(&entry, artifact::file_id(entry));
+  }
   std::vector<TreePull::Part> parts(1);
   std::unordered_set<artifact::Digest, artifact::DigestHash> seen;
   artifact::ChunkLookup stored = store.lookup();
@@ -34,7 +45,7 @@ PullPlan missing_parts(const artifact::ChunkStore& store, const artifact::Manife
   for (const artifact::TreeEntry& entry : manifest.entries) {
     std::uint64_t left = entry.size_bytes;
     std::optional<artifact::FilePosition> position;
-    if (artifact::FilePosition::applies_to(left)) position = {artifact::file_id(entry), 0};
+    if (artifact::FilePosition::applies_to(left)) position = {objects.at(&entry), 0};
     for (std::uint32_t index = 0; index < entry.chunks.size(); ++index) {
       const artifact::Digest& id = entry.chunks[index];
       const std::uint64_t size = std::min(left, artifact::chunk_size_bytes);
@@ -72,7 +83,7 @@ Status take_from_outputs(const artifact::ChunkStore& store, const artifact::Mani
 /// `encoded`: the manifest, which is kept first, so that the tree's pin keeps its chunks; "": it
 /// may be here. Code::not_found: it is not.
 PullPlan plan_of(const artifact::ChunkStore& store, const artifact::Digest& id,
-                 const std::string& encoded) {
+                 const std::string& encoded, const ForwardedUploads& forwarded) {
   const Result<artifact::Manifest> manifest =
       encoded.empty() ? store.tree(id) : artifact::decode_manifest(encoded);
   if (!manifest.ok()) return manifest.error();
@@ -83,7 +94,7 @@ PullPlan plan_of(const artifact::ChunkStore& store, const artifact::Digest& id,
     if (const auto kept = intake.value().commit(); !kept.ok()) return kept.error();
   }
   if (Status taken = take_from_outputs(store, manifest.value()); !taken.ok()) return taken.error();
-  return missing_parts(store, manifest.value());
+  return missing_parts(store, manifest.value(), forwarded);
 }
 
 }  // namespace
@@ -99,6 +110,7 @@ struct TreePull::Store {
   }
 
   Status put(const artifact::Chunk& chunk, const std::optional<artifact::FilePosition>& position) {
+    (void)chunk.sum();  // outside the lock
     const std::lock_guard lock(mutex);
     if (status.ok() && !intake) {
       Result<artifact::Intake> begun = chunks.intake();
@@ -174,9 +186,8 @@ void TreePull::make_plan(std::string manifest) {
   const Pool::Length length = Pool::length_of(manifest.size());
   site_.pool.ask(
       ticket_,
-      [&store = site_.store, id = id_, manifest = std::move(manifest)] {
-        return plan_of(store, id, manifest);
-      },
+      [&store = site_.store, id = id_, manifest = std::move(manifest),
+       forwarded = site_.forwarded] { return plan_of(store, id, manifest, forwarded); },
       [this](PullPlan parts) { planned(std::move(parts)); }, length);
 }
 
@@ -184,6 +195,7 @@ void TreePull::planned(PullPlan parts) {
   if (!parts.ok())
     return parts.error().code == Code::not_found ? next_holder() : end(parts.error());
   parts_ = std::move(parts).value();
+  planned_at_ = site_.loop.now();
   for (const Part& part : parts_) {
     marks_ += part.chunks.empty() ? part_there : part_absent;
     transfer_.all_bytes += part.bytes;
@@ -280,6 +292,16 @@ bool TreePull::has_fellows() const {
                              [](const auto& each) { return !each.second.has.parts.empty(); });
 }
 
+/// On a slow link, responses that share it would all be late, and the source would seem silent.
+bool TreePull::uses_lanes() const {
+  constexpr std::uint64_t min_bytes = std::uint64_t{64} << 20U;
+  constexpr std::uint64_t min_bytes_per_ms = 8000;
+  const auto elapsed_ms = static_cast<std::uint64_t>((site_.loop.now() - planned_at_).count_ms);
+  return site_.lane && transfer_.all_bytes >= min_bytes && priority_ == Priority::full &&
+         !has_lost_requests_ && !has_fellows() &&
+         transfer_.here_bytes > min_bytes_per_ms * elapsed_ms;
+}
+
 /// Each source gets one request. It gets more only while no other peer fetches the tree, because
 /// that one would wait longer for it.
 std::optional<transfer::BundleOrder> TreePull::next_order() {
@@ -348,18 +370,20 @@ transfer::BundleOrder TreePull::order_part(PeerId peer, std::size_t part) {
 
 transfer::FetchScheduler::Task TreePull::request(PeerId peer, wire::FetchChunks fetch,
                                                  transfer::FetchScheduler::Response respond) {
-  const FarSessions::Number number = site_.far.ask(
-      peer, std::move(fetch), [respond = std::move(respond)](Result<wire::Answer> said) {
+  FarSessions& far = uses_lanes() ? site_.lane(peer, requests_++) : site_.far;
+  const FarSessions::Number number =
+      far.ask(peer, std::move(fetch), [respond = std::move(respond)](Result<wire::Answer> said) {
         auto* chunks = said.ok() ? std::get_if<wire::ChunksAre>(&said.value()) : nullptr;
         chunks != nullptr ? respond(std::move(*chunks)) : respond(FarSessions::why_not(said));
       });
-  return [&far = site_.far, number] { far.forget(number); };
+  return [&far, number] { far.forget(number); };
 }
 
 void TreePull::fetched(PeerId peer, std::size_t part, const transfer::FetchedBundle& result) {
   if (!result.not_stored.empty()) return end(result.not_stored.front().second);
   if (result.no_response || result.is_corrupt || !result.unreadable.empty()) {
     marks_[part] = part_absent;
+    has_lost_requests_ = true;
     if (!result.no_response) sources_.at(peer).lied = true;
     return drop(peer);
   }
@@ -398,6 +422,7 @@ void TreePull::commit_if_due() {
 void TreePull::drop(PeerId peer) {
   Source& source = sources_.at(peer);
   site_.far.forget(std::exchange(source.asking, 0));
+  if (scheduler_.requests_to(peer) > 0) has_lost_requests_ = true;
   for (const std::size_t part : scheduler_.withdraw(peer)) marks_[part] = part_absent;
   source.has = {};
   source.ask_at = site_.loop.now() + limits_.ask_again;

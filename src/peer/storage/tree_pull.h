@@ -51,6 +51,9 @@ struct PullSite {
   std::function<bool(PeerId peer, const ContentId& tree)> needs_proof = {};
   /// Whether a background pull may use `bytes` of disk space.
   std::function<bool(std::uint64_t bytes)> has_spare_room = {};
+  std::vector<TreeIntake::TakeOver> forwarded = {};  ///< recent forwarded uploads, newest first
+  /// Returns the connection for a request of a large, fast pull. Unset: always `far`.
+  std::function<FarSessions&(PeerId peer, std::size_t request)> lane = {};
 };
 
 /// One pinned tree on its way to this peer's store: its manifest, then the parts (wire::PartsAre)
@@ -107,6 +110,7 @@ class TreePull {
   void look();
   void ask_what_they_have(Moment now);
   bool has_fellows() const;
+  bool uses_lanes() const;
   bool is_under_way() const { return !scheduler_.is_idle() || !written_.empty() || is_committing_; }
   std::optional<transfer::BundleOrder> next_order();
   bool may_learn_hashes(PeerId peer, Source& source);
@@ -142,6 +146,9 @@ class TreePull {
   bool is_committing_ = false;
   std::optional<Moment> committed_at_;
   wire::Transfer transfer_;
+  Moment planned_at_;
+  std::size_t requests_ = 0;
+  bool has_lost_requests_ = false;
   Moment give_up_at_;  ///< unless something comes
   posix::Timer timer_;
   transfer::FetchScheduler scheduler_;

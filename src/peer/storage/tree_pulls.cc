@@ -106,6 +106,12 @@ std::optional<std::string> TreePulls::marks_of(const ContentId& tree) const {
   return found->second.pull->marks();
 }
 
+void TreePulls::add_forwarded(TreeIntake::TakeOver upload) {
+  constexpr std::size_t max_uploads = 16;
+  if (site_.forwarded.size() == max_uploads) site_.forwarded.pop_back();
+  site_.forwarded.insert(site_.forwarded.begin(), std::move(upload));
+}
+
 void TreePulls::serves(const wire::Transfer& transfer) {
   const Moment now = site_.loop.now();
   std::erase_if(served_, [&](const auto& each) {

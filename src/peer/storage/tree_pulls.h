@@ -41,6 +41,9 @@ class TreePulls {
   /// As in wire::PartsAre; nothing when it is not being fetched.
   std::optional<std::string> marks_of(const ContentId& tree) const;
 
+  /// Lets pulls continue an upload that another peer forwards to this one.
+  void add_forwarded(TreeIntake::TakeOver upload);
+
   /// Another peer fetches from this one.
   void serves(const wire::Transfer& transfer);
   /// Those of the last seconds.

@@ -214,7 +214,8 @@ void Preparation::unpack_arguments(const Fence& attempt, const ContentId& tree) 
   if (!unpacking_) unpacking_.emplace(deps_.pool);
   unpacking_->ask(
       [tree, &trees = deps_.unpacked] {
-        return trees.unpack(*artifact::Digest::from_bytes(tree), {"in", {}, {}}, {});
+        return trees.unpack(*artifact::Digest::from_bytes(tree),
+                            artifact::UnpackedTrees::arguments_form(), {});
       },
       then(starting_, attempt, unpacked), Pool::Length::lengthy);
 }

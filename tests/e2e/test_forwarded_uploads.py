@@ -1,0 +1,44 @@
+"""A large upload continues to the likely worker before the job is submitted."""
+import os
+
+import pytest
+from cluster import Cluster
+from conftest import eventually
+from members import ok
+
+
+@pytest.fixture
+def nodes(gpl, run):
+    (run.base / "large").write_bytes(os.urandom(128 << 20))
+    with Cluster(gpl, run.base, 0) as cluster:
+        added = [cluster.add() for _ in range(3)]
+        cluster.settle()
+        yield added
+
+
+def file_objects(node):
+    return list((node.state() / "store/objects").glob("*.f"))
+
+
+def test_the_worker_completes_the_forwarded_file_in_place(nodes, run):
+    home, other, worker = nodes
+    ok(home, "run", "--on", worker.name, "--data", run.base / "large", "--", "cmp", "large", run.base / "large")
+    assert len(file_objects(worker)) == 1 and not file_objects(other)
+
+
+def test_the_files_of_a_refused_job_are_forwarded_but_not_pinned(nodes, run):
+    home, _, worker = nodes
+    done = home("submit", "--on", worker.name, "--after", "999", "--data", run.base / "large", "--", "true")
+    assert done.returncode == 125
+    eventually(lambda: file_objects(worker))
+    assert not os.listdir(worker.state() / "store/pins")
+
+
+def test_a_stopped_target_does_not_hold_up_the_upload(nodes, run):
+    home, _, worker = nodes
+    worker.pause()
+    try:
+        done = home("submit", "--on", worker.name, "--after", "999", "--data", run.base / "large", "--", "true")
+    finally:
+        worker.resume()
+    assert done.returncode == 125 and file_objects(home)
