@@ -12,6 +12,8 @@ namespace gpl::peer {
 namespace {
 
 constexpr Duration hold_at_most = seconds(3600);
+/// Owns the pin that the jobs of a tree share. There is no job 0.
+constexpr JobId shared_pin_owner{};
 
 }  // namespace
 
@@ -110,12 +112,16 @@ void JobTrees::pin(JobId job, const ContentId& tree) {
   const ClusterState* state = deps_.replicated.state();
   if (tree.empty() || (state != nullptr && is_forgotten(*state, job))) return;
   if (!of_jobs_[job].insert(tree).second) return;
+  const bool needs_pin = failed_pins_.erase(tree) > 0 || !is_pinned(tree);
   pinned_[tree].insert(job);
   if (const JobRecord* record = state != nullptr ? state->find_job(job) : nullptr)
     for (const DataSet& set : record->description->requirement.data)
       if (set.tree == tree) deps_.data_set_used(set);
-  deps_.pins.pin(job_pin(job, tree), [this](const Status& status) {
-    if (!status.ok()) deps_.local.note(status.error().message);
+  if (!needs_pin) return;
+  deps_.pins.pin(job_pin(shared_pin_owner, tree), [this, tree](const Status& status) {
+    if (status.ok()) return;
+    failed_pins_.insert(tree);
+    deps_.local.note(status.error().message);
   });
 }
 
@@ -124,8 +130,17 @@ void JobTrees::unpin(JobId job, const ContentId& tree) {
   if (its == of_jobs_.end() || its->second.erase(tree) == 0) return;
   if (its->second.empty()) of_jobs_.erase(its);
   pinned_.at(tree).erase(job);
-  if (pinned_.at(tree).empty()) pinned_.erase(tree);
+  // Saving a checkpoint creates a pin in the job's own name.
   deps_.pins.unpin(job_pin(job, tree));
+  if (!pinned_.at(tree).empty()) return;
+  pinned_.erase(tree);
+  unused_.insert(tree);
+  if (!is_incomplete_) unpin_unused();
+}
+
+void JobTrees::unpin_unused() {
+  for (const ContentId& tree : std::exchange(unused_, {}))
+    if (!is_pinned(tree)) deps_.pins.unpin(job_pin(shared_pin_owner, tree));
 }
 
 std::set<ContentId> JobTrees::pinned_for(JobId job) const {
@@ -163,27 +178,43 @@ void JobTrees::submitted(const JobRecord& job) {
 }
 
 void JobTrees::restore(const ClusterState& restored_state) {
-  std::vector<std::pair<JobId, ContentId>> trees;
+  std::map<ContentId, std::vector<JobId>> users;
   restored_state.for_each_job([&](const JobRecord& job) {
-    for (const ContentId& tree : trees_of(*job.description)) trees.emplace_back(job.id, tree);
-    for (const ContentId& tree : job.checkpoint_trees()) trees.emplace_back(job.id, tree);
+    for (const ContentId& tree : trees_of(*job.description)) users[tree].push_back(job.id);
+    for (const ContentId& tree : job.checkpoint_trees()) users[tree].push_back(job.id);
   });
+  TreePins::OfJobs trees;
+  trees.reserve(users.size());
+  for (const auto& [tree, jobs] : users) trees.emplace_back(shared_pin_owner, tree);
   pinned_.clear();
   of_jobs_.clear();
   const bool first = !std::exchange(asked_, true);
   restored_ = false;
-  const auto restored = [this, are_all = deps_.replicated.consensus().has_caught_up()](
-                            Result<TreePins::OfJobs> whole) {
-    if (!whole.ok()) return deps_.local.note(whole.error().message);
+  is_incomplete_ = true;
+  restore_ticket_ = Ticket();
+  restore_again_.cancel();
+  auto restored = [this, users = std::move(users),
+                   are_all = deps_.replicated.consensus().has_caught_up()](
+                      const Result<TreePins::OfJobs>& whole) {
+    if (!whole.ok()) {
+      // A full disk may have no room for a shared pin yet.
+      restore_again_ = deps_.local.loop.after(seconds(10), [this] {
+        if (const ClusterState* state = deps_.replicated.known_state()) restore(*state);
+      });
+      return deps_.local.note(whole.error().message);
+    }
     restored_ = are_all;
     const ClusterState* state = deps_.replicated.state();
-    for (const auto& [job, tree] : whole.value()) {
-      of_jobs_[job].insert(tree);
-      pinned_[tree].insert(job);
-      if (state != nullptr && is_forgotten(*state, job)) unpin(job, tree);
-    }
+    for (const auto& [owner, tree] : whole.value())
+      for (const JobId job : users.at(tree)) {
+        of_jobs_[job].insert(tree);
+        pinned_[tree].insert(job);
+        if (state != nullptr && is_forgotten(*state, job)) unpin(job, tree);
+      }
+    is_incomplete_ = false;
+    unpin_unused();
   };
-  deps_.pins.restore(std::move(trees), !first, restored);
+  deps_.pins.restore(std::move(trees), !first, restore_ticket_.guard(std::move(restored)));
 }
 
 void JobTrees::forgotten(JobId job) {
@@ -240,6 +271,12 @@ void JobTrees::hold_until_submitted(const wire::KeepCopy& asked, std::uint64_t p
   const auto job = state != nullptr ? state->find_request(asked.request) : std::nullopt;
   if (job)
     for (const ContentId& tree : asked.trees) this->pin(*job, tree);
+  // The later calls of a burst rely on the same request.
+  const bool is_call = job && state->find_job(*job)->description->spec.calls;
+  for (const JobRecord* later = is_call ? state->job_after(*job) : nullptr; later != nullptr;
+       later = state->job_after(later->id))
+    if (!later->has_ended() && trees_of(*later->description) == asked.trees)
+      for (const ContentId& tree : asked.trees) this->pin(later->id, tree);
   const bool is_held =
       !job && held_.emplace(asked.request, Held{pin, deps_.local.loop.now(), asked.trees}).second;
   if (!is_held) release_after_pins(pin);

@@ -26,7 +26,8 @@
 namespace gpl::peer {
 
 /// The trees that this peer keeps: of jobs, for as long as the cluster knows them; and, as a second
-/// holder, of jobs that another peer is just taking in.
+/// holder, of jobs that another peer is just taking in. The jobs of a tree share one pin in the
+/// store.
 class JobTrees {
  public:
   struct Dependencies {
@@ -92,6 +93,7 @@ class JobTrees {
     std::vector<ContentId> trees;
   };
   std::set<ContentId> pinned_for(JobId job) const;
+  void unpin_unused();
   void keep_trees(const wire::KeepCopy& asked, const std::function<void(Status)>& told);
   void hold_until_submitted(const wire::KeepCopy& asked, std::uint64_t pin);
   void release_after_pins(std::uint64_t pin);
@@ -100,8 +102,13 @@ class JobTrees {
   std::map<JobId, std::set<ContentId>> of_jobs_;
   std::map<ContentId, std::set<JobId>> pinned_;  ///< the inverse
   std::map<RequestId, Held> held_;
+  std::set<ContentId> failed_pins_;  ///< the next job tries again
+  std::set<ContentId> unused_;       ///< their pins stay while `pinned_` is incomplete
+  bool is_incomplete_ = false;
   bool asked_ = false;
   bool restored_ = false;
+  posix::Timer restore_again_;
+  Ticket restore_ticket_;
   Ticket ticket_;
 };
 
