@@ -5,6 +5,8 @@
 
 #include "gpl/core/job.h"
 #include "gpl/posix/clock.h"
+#include "gpl/raft/entry.h"
+#include "gpl/wire/codec.h"
 #include "peer/base/task_ranges.h"
 
 namespace gpl::peer {
@@ -12,11 +14,14 @@ namespace {
 
 /// Tasks that end within this time are copied and recorded together.
 constexpr Duration copy_batch_delay = milliseconds(50);
+/// The same after a run that made at least `min_busy_records`.
+constexpr Duration busy_copy_batch_delay = milliseconds(200);
+constexpr std::size_t min_busy_records = 16;
 constexpr Duration copy_scan_delay = seconds(1);
 constexpr Duration copy_retry_delay = seconds(5);
 constexpr Duration copy_scan_interval = seconds(600);
 constexpr std::uint64_t max_tasks_per_step = 500;
-constexpr std::size_t max_record_proposals = 64;
+constexpr std::size_t max_record_proposals = 1024;
 
 static_assert(max_tasks_per_step <= command::Copied::max_ranges);
 
@@ -228,7 +233,9 @@ void Replicator::schedule(JobId job, TaskRange tasks) {
 }
 
 void Replicator::schedule_run() {
-  if (!next_run_.pending()) next_run_ = deps_.local.loop.after(copy_batch_delay, [this] { run(); });
+  if (!next_run_.pending())
+    next_run_ = deps_.local.loop.after(is_busy_ ? busy_copy_batch_delay : copy_batch_delay,
+                                       [this] { run(); });
 }
 
 void Replicator::schedule_scan(Duration delay) {
@@ -353,15 +360,23 @@ bool Replicator::fetch(const CopyItem& item, const CopyPlan& plan) {
 
 /// Proposing may apply commands, so no reference into the state is held here.
 void Replicator::propose_records() {
-  for (command::Copied& record : std::exchange(records_, {})) {
+  std::vector<command::Copied> records = std::exchange(records_, {});
+  is_busy_ = records.size() >= min_busy_records;
+  for (auto next = records.begin(); next != records.end();) {
     if (deps_.replicated.known_state() == nullptr) return;
-    ++proposals_;
-    deps_.replicated.propose(std::move(record),
-                             proposal_ticket_.guard([this](const Result<Applied>& applied) {
-                               --proposals_;
-                               if (!applied.ok()) schedule_scan(copy_retry_delay);
-                               schedule_run();
-                             }));
+    // One record takes far less than the other half.
+    std::vector<Command> entry;
+    for (std::size_t bytes = 0; next != records.end() && bytes < raft::entry_limit_bytes / 2;
+         ++next)
+      bytes += wire::encode(entry.emplace_back(std::move(*next))).size();
+    const std::size_t proposed = entry.size();
+    proposals_ += proposed;
+    deps_.replicated.consensus().propose_together(
+        std::move(entry), proposal_ticket_.guard([this, proposed](const Result<Applied>& applied) {
+          proposals_ -= proposed;
+          if (!applied.ok()) schedule_scan(copy_retry_delay);
+          schedule_run();
+        }));
   }
 }
 

@@ -87,7 +87,8 @@ class Replicator {
   std::deque<JobTasks> due_;
   std::map<CopyStore*, std::deque<JobTasks>> deferred_;  ///< until the store has capacity
   std::vector<command::Copied> records_;                 ///< to be proposed at the end of `run`
-  std::size_t proposals_ = 0;
+  std::size_t proposals_ = 0;  ///< records that are proposed and not applied yet
+  bool is_busy_ = false;       ///< the last run made many records
 
   std::set<std::pair<JobId, CopyKind>> abandoned_;
   std::set<JobId> expired_;
