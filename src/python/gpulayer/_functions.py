@@ -8,6 +8,7 @@ import os
 import queue
 import sys
 import time
+import types
 from typing import TYPE_CHECKING, Any, Callable, Generic, Iterable, Iterator, Mapping, Sequence, TypeVar
 
 from . import _arguments, _coalescing, _futures, _generators, _jobs, _pickling, _program, _waits
@@ -22,9 +23,16 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
+def _unwrapped(function: Any) -> Any:
+    """A wrapper without a name of its own, as an Executor makes, only costs time to pickle."""
+    inner = function._function if type(function) is Function else None
+    is_plain = isinstance(inner, types.FunctionType) and inner.__qualname__ == getattr(function, "__qualname__", None)
+    return inner if is_plain and _pickling.is_bound(inner) else function
+
+
 def _future_of(function, options, args, kwargs, **extra):
     future, callbacks = Future(), _futures.callback_queue()
-    calls = _jobs.submit(function, options, [(args, kwargs)],
+    calls = _jobs.submit(_unwrapped(function), options, [(args, kwargs)],
                          lambda _, *answer: callbacks.put(functools.partial(_futures.settle, future, *answer)),
                          pipelines=True, **extra)
     future._belong_to(calls.number)
@@ -64,7 +72,7 @@ def _map(function, options, arguments, return_exceptions=False, timeout=None, ba
     if not arguments:
         return iter(())
     answers, began = queue.SimpleQueue(), time.monotonic()
-    calls = _jobs.submit(function, options, arguments, lambda *answer: answers.put(answer), batch=batch)
+    calls = _jobs.submit(_unwrapped(function), options, arguments, lambda *answer: answers.put(answer), batch=batch)
     results = MapResults(getattr(function, "__name__", "map"), len(arguments), answers, calls.open, calls.cancel,
                          return_exceptions, None if timeout is None else began + timeout - time.monotonic(),
                          lambda _: [calls.number])

@@ -2,12 +2,14 @@
 from __future__ import annotations
 
 import codecs
+import collections
 import concurrent.futures
 import contextlib
 import itertools
 import json
 import os
 import queue
+import select
 import struct
 import subprocess
 import sys
@@ -21,6 +23,27 @@ from ._futures import LOST, RAISED, VALUE
 
 PRINTED, TAKEN, ENDED, BUSY, HELLO, QUEUED, LACKS_VALUES, REPEATABLE = range(3, 11)
 _EVENT = struct.Struct("<QQQQ")
+_to_json = json.JSONEncoder(ensure_ascii=False).encode
+
+
+class _Latch:
+    """A cheaper threading.Event, which cannot be cleared and has no timeout."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._lock.acquire()
+        self._unset = {"lock": self._lock}
+
+    def is_set(self) -> bool:
+        return not self._unset
+
+    def set(self) -> None:
+        if lock := self._unset.pop("lock", None):  # Only one thread gets it.
+            lock.release()
+
+    def wait(self) -> None:
+        with self._lock:
+            pass
 
 
 class Calls:
@@ -34,15 +57,16 @@ class Calls:
 
     def __init__(self, count, answer, arguments=None, shared=""):
         self.open, self.answer, self.arguments, self.shared = set(range(count)), answer, arguments, shared
-        self.accepted, self.number, self.refusal, self.is_busy = threading.Event(), _waits.JobNumber(), None, False
+        self.accepted, self.number, self.refusal, self.is_busy = _Latch(), _waits.JobNumber(), None, False
         self.cancel, self.ended, self.link = lambda: None, _futures.Future(), None
         self.ended._belong_to(self.number)
         self.has_ended = threading.Event()
         self.offer = None  # the _streams.Offer of a call that streams its values
-        self.text = codecs.getincrementaldecoder("utf-8")("replace")
+        self.text = None  # the decoder of printed output
 
     def tell(self, kind, number, data):
         if kind == PRINTED:
+            self.text = self.text or codecs.getincrementaldecoder("utf-8")("replace")
             with contextlib.suppress(Exception):  # a closed stream ends no call
                 sys.stderr.write(self.text.decode(data))
                 sys.stderr.flush()
@@ -99,6 +123,7 @@ class Link:
 
     def __init__(self, words, variables):
         self.jobs, self.numbers, self.outbox, self.lives = {}, itertools.count(1), queue.SimpleQueue(), True
+        self.unsent, self.writing = collections.deque(), threading.Lock()  # `outbox` has a token for each message
         # Signals come to the main thread alone: none cuts a message in two.
         greeted = concurrent.futures.Future()
         threading.Thread(target=self._live, args=([_binary.program(), "python", "--serve", *words], variables, greeted),
@@ -167,14 +192,26 @@ class Link:
                            stdin=subprocess.DEVNULL, capture_output=True)
 
     def _speak(self):
-        with contextlib.suppress(BrokenPipeError), self.process.stdin:  # which _listen tells
-            for message in iter(self.outbox.get, None):
-                self.process.stdin.write(message)
-                self.process.stdin.flush()
+        with contextlib.suppress(BrokenPipeError):  # which _listen tells
+            while self.outbox.get():
+                with self.writing:
+                    while self.unsent:  # Ctrl-C can leave a message without its signal.
+                        self.process.stdin.write(self.unsent.popleft())
+                    self.process.stdin.flush()
+        with contextlib.suppress(BrokenPipeError), self.writing:
+            self.process.stdin.close()
 
-    def _send(self, request, records=()):
-        body = b"".join(struct.pack("<Q", len(each)) + each for each in [json.dumps(request, ensure_ascii=False).encode(), *records])
-        self.outbox.put(struct.pack("<Q", len(body)) + body)
+    def _send(self, request, records=(), may_block=False):
+        body = b"".join([struct.pack("<Q", len(each)) + each for each in [_to_json(request).encode(), *records]])
+        message = struct.pack("<Q", len(body)) + body
+        # This saves waking a thread. POSIX makes such a short write atomic, so no signal can split it.
+        if may_block and len(message) <= select.PIPE_BUF and not self.unsent and not self.writing.locked():
+            with contextlib.suppress(BrokenPipeError), self.writing:
+                if not self.process.stdin.closed:
+                    os.write(self.process.stdin.fileno(), message)
+            return
+        self.unsent.append(message)
+        self.outbox.put(True)
 
     def submit(self, request, records, calls):
         """A request that waits for other calls is submitted twice, first without records."""
@@ -184,7 +221,7 @@ class Link:
             calls.number.request = self, number
             calls.cancel = (lambda: self._send({"cancel": number})) if self.has_cluster else self.process.terminate
         try:
-            self._send(request, records)
+            self._send(request, records, may_block=threading.current_thread() is threading.main_thread())
         except UnicodeError:
             del self.jobs[request["id"]]
             raise Error("an option or the script's path is not valid UTF-8") from None

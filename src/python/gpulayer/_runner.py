@@ -26,6 +26,7 @@ from ._futures import RAISED, VALUE
 
 OWN = os.path.dirname(__file__)
 _kept = {}  # functions, by their pickles
+_parse_header = functools.lru_cache(maxsize=1)(json.loads)  # Tasks share the result, and must not change it.
 
 
 def _json_or_text(word, constants):
@@ -233,7 +234,7 @@ def run_task(answers, variables_of=lambda _: contextlib.nullcontext(), task=os.e
         return calls.result(_jobs.completed(function(*args, **kwargs)))
     with contextlib.ExitStack() as stack:
         file = stack.enter_context(io.BytesIO(bytes.fromhex(inline)) if inline else open(task[b"GPL_INPUT"] + b"/calls", "rb"))
-        header, function = json.loads(_record(file, 0)), _record(file, 1)
+        header, function = _parse_header(_record(file, 0)), _record(file, 1)
         stack.enter_context(variables_of(header.get("target") or hash(function)))
         first = int(task[b"GPL_TASK_ID"]) * header["batch"]
         calls = (ShellCalls if "target" in header else PythonCalls)(header, function)
@@ -261,9 +262,9 @@ def run_task(answers, variables_of=lambda _: contextlib.nullcontext(), task=os.e
     return _replacement.exit_now(code) if is_ruined else code
 
 
-def _has_left_something(here, keeper):
+def _has_left_something(here, keeper, own):
     """Processes, or files of the job that are open for writing: they end with it, and so with this interpreter."""
-    if _system.has_child_processes(keeper) or _system.writes_below(here):
+    if _system.has_child_processes(keeper) or _system.writes_below(here, own):
         return True
     return sys.__stdout__.closed or sys.__stderr__.closed or signal.getitimer(signal.ITIMER_REAL)[0] > 0
 
@@ -302,10 +303,10 @@ def serve(changed=None):
         if changed:
             name = re.sub(r"^\.gpl/modules/\w+/", "", os.path.relpath(changed, here) if changed.startswith(here + "/") else changed)
             print(f"gpl: restarted the Python interpreter on {variables.get('GPL_PEER')}, because {name!r} has changed", file=sys.stderr)
-        with open(out, "wb") as answers:
+        with open(out, "wb", io.DEFAULT_BUFFER_SIZE) as answers:
             code = run_task(answers, lambda function: state.variables_of(function, task), task, *listener,
                             held=[keeper.fileno(), lock])
-        if _has_left_something(root, keeper):
+        if _has_left_something(root, keeper, (keeper.fileno(), null, err, lock)):
             if is_warm and not _link.has_links():
                 os.write(err, b"gpl: the Python interpreter is not kept for later calls, because this one left a process, "
                               b"a timer or an open output file behind\n")

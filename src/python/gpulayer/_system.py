@@ -7,9 +7,11 @@ import fcntl
 import os
 import socket
 import sys
+from typing import Container
 
 _MAX_PACKET_BYTES = 1 << 16
 _LENGTH_BYTES = 4
+_DESCRIPTORS = "/dev/fd" if sys.platform == "darwin" else "/proc/self/fd"
 _F_GETPATH = 50  # macOS; fcntl has the name only since Python 3.9
 
 
@@ -18,7 +20,8 @@ class KeeperSocket(socket.socket):
 
     def __init__(self, fileno: int) -> None:
         super().__init__(fileno=fileno)
-        self._header_bytes = _LENGTH_BYTES if self.type == socket.SOCK_STREAM else 0
+        self.is_stream = self.type == socket.SOCK_STREAM
+        self._header_bytes = _LENGTH_BYTES if self.is_stream else 0
 
     def peek_packet(self, size: int) -> bytes:
         """Wait for a packet and return its first bytes, or b"" if the keeper has closed the socket."""
@@ -48,10 +51,10 @@ def has_child_processes(keeper: KeeperSocket) -> bool:
         else:  # macOS before Python 3.13
             os.waitpid(-1, os.WNOHANG)
         return True
-    if keeper.type == socket.SOCK_STREAM:
+    if keeper.is_stream:
         return False
     with contextlib.suppress(OSError), open("/proc/{0}/task/{0}/children".format(os.getppid()), "rb", 0) as of_guard:
-        return len(of_guard.read().split()) > 1
+        return len(of_guard.read(64).split()) > 1
     return False
 
 
@@ -61,11 +64,17 @@ def _path_of(descriptor: int) -> str:
     return os.readlink(f"/proc/self/fd/{descriptor}")
 
 
-def writes_below(directory: str) -> bool:
-    """Return whether this process has a file below the directory open for writing."""
-    listing = "/dev/fd" if sys.platform == "darwin" else "/proc/self/fd"
-    for descriptor in map(int, os.listdir(listing) if os.path.isdir(listing) else ()):
-        with contextlib.suppress(OSError):  # The descriptor of the listing itself is closed by now.
-            if fcntl.fcntl(descriptor, fcntl.F_GETFL) & os.O_ACCMODE and _path_of(descriptor).startswith(directory):
+def writes_below(directory: str, own: Container[int]) -> bool:
+    """Return whether this process has a file below the directory open for writing, apart from `own`."""
+    try:
+        names = os.listdir(_DESCRIPTORS)
+    except FileNotFoundError:
+        return False
+    for descriptor in map(int, names):
+        try:
+            if (descriptor not in own and fcntl.fcntl(descriptor, fcntl.F_GETFL) & os.O_ACCMODE and
+                    _path_of(descriptor).startswith(directory)):
                 return True
+        except OSError:  # The descriptor of the listing itself is closed by now.
+            pass
     return False

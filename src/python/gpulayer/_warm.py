@@ -46,7 +46,10 @@ def _fingerprint(path: str, by_content: bool) -> Fingerprint:
 def _set_variable(name: bytes, value: bytes | None) -> None:
     if value is not None:
         os.environb[name] = value
-    elif os.environb.pop(name, None) is None:
+        return
+    try:
+        del os.environb[name]
+    except KeyError:
         os.unsetenv(name)
 
 
