@@ -421,7 +421,7 @@ upload bytes@5, forward for?@5)
 	starts a new tree. A committed tree is not garbage-collected while this connection
 	is open.
 
-*5 submit job* (request, job, secrets..., attached, again, packages@4)
+*5 submit job* (request, job, secrets..., attached, again, packages@4, is in burst@5)
 	Submits a job. The client must first commit the job's trees on this connection, or
 	get tree kept for them. Only an administrator may name any other stored tree.
 	_Request_ is a random idempotency key: repeating it yields the same job and the
@@ -433,6 +433,7 @@ upload bytes@5, forward for?@5)
 	this way if the job depends on a job that it has not applied yet, or if it is or uses
 	a service. _Packages_ has a line "NAME VERSION" for each package of the job's
 	Python environment. It is ignored if it exceeds 32 KiB.
+	With _is in burst_, the job may wait briefly to share a log entry with further ones.
 
 *6 follow* (job, tasks?, from..., live, attached, last bytes?, confirms@3, ran on@3)
 	Streams a job's output, one attempt after another. For an array, streams the
@@ -1506,6 +1507,11 @@ keeps@5, older was@5, older?@5)
 *35 add gpu time* (peer, jobs: job=gpu time, at)
 	Level 5. Adds a *gpu time* for each of at most 1,024 jobs to its owner's account. Jobs that
 	did not run on _peer_ are ignored.
+
+*36 repeat submit* (request, head, shared bytes, tail, at)
+	Level 5. Stands for the preceding submit of its entry, which must have _calls_, with another
+	request, time and payload. The payload is _sealed_ if that is set, and otherwise _calls_. It
+	consists of _head_, then _shared bytes_ from that offset of the preceding payload, then _tail_.
 
 # FUNCTIONS
 

@@ -8,6 +8,7 @@
 #include <set>
 
 #include "bridge/abandoned_values.h"
+#include "bridge/burst_collector.h"
 #include "bridge/nested_calls.h"
 #include "bridge/package_channel.h"
 #include "gpl/bridge/python_origins.h"
@@ -31,9 +32,8 @@ using client::FunctionCalls;
 /// A call is pipelined only if the cluster has accepted one with the same options this recently.
 constexpr Duration max_acceptance_age = milliseconds(250);
 constexpr std::size_t max_pipelined_calls = 256;
-/// With this many calls open, further ones are collected, so that their submissions share a sync.
+/// With this many calls open, further ones are collected, so that they share a log entry.
 constexpr std::size_t min_backlog_calls = 16;
-constexpr Duration submission_batch_time = milliseconds(20);
 
 Error invalid_package_request(const Json::exception& error) {
   return {Code::invalid,
@@ -291,7 +291,14 @@ class PackageServer {
       return success();
     }
     client::CallList list = package_calls(asked, std::move(records), job);
-    const bool has_files = !list.files.empty();
+    // The next call's placement of large arguments depends on this one's.
+    const bool is_pipelined =
+        asked.value("pipelines", false) && list.files.empty() && may_pipeline(key);
+    list.is_in_burst = is_pipelined && open_.size() >= min_backlog_calls;
+    list.is_in_burst ? burst_.add() : burst_.send();
+    // An earlier call has brought the list of packages.
+    if (std::exchange(last_prepared_, prepared.value()) == prepared.value() && list.is_in_burst)
+      job.python_is_settled = true;
     OpenCalls& open = open_[id] = {key, asked.value("group", std::uint64_t{0})};
     if (asked.value("repeatable", false) && allowed_repeats(job.job) > 0)
       open.repeatable = prepared.value();
@@ -301,10 +308,6 @@ class PackageServer {
     open.calls =
         std::make_unique<FunctionCalls>(std::move(job), std::move(list), std::move(events), voice_);
     waits_.add(id, key, *open.calls);
-    // The next call's placement of large arguments depends on this one's.
-    const bool is_pipelined = asked.value("pipelines", false) && !has_files && may_pipeline(key);
-    if (is_pipelined && open_.size() >= min_backlog_calls)
-      session_.collect_for(submission_batch_time);
     if (Status sent = open.calls->submit(session_, values_); !sent.ok()) return sent;
     if (is_pipelined) {
       unacknowledged_.insert(id);
@@ -412,6 +415,8 @@ class PackageServer {
   std::map<std::uint64_t, client::PreparedCalls::Prepared> repeatable_;
   std::map<JobId, std::uint64_t> actor_jobs_;  ///< to OpenCalls::actor
   ProgramWaits waits_{session_.loop()};
+  BurstCollector burst_{session_};
+  client::PreparedCalls::Prepared last_prepared_;
   std::set<std::uint64_t> due_;
   std::set<std::uint64_t> unacknowledged_;
   std::map<std::string, Moment> accepted_at_;  ///< by key

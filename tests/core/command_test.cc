@@ -58,7 +58,8 @@ TEST_CASE("every command keeps its number in the log") {
                                           "requeue",
                                           "begin jobs",
                                           "free resources",
-                                          "add gpu time"};
+                                          "add gpu time",
+                                          "repeat submit"};
   REQUIRE(all.size() == names.size());
   for (std::size_t number = 0; number < all.size(); ++number)
     CHECK(name_of(all[number]) == names[number]);

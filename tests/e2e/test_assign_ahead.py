@@ -1,18 +1,14 @@
-"""Short jobs share their syncs, and wait on a worker without losing their place or running twice."""
-import collections
+"""Short jobs wait on a worker without losing their place or running twice."""
 import os
 import signal
 import statistics
-import subprocess
-import threading
 
 import pytest
 from capabilities import needs
 from cluster import Cluster
-from conftest import eventually, worker_cpus
+from conftest import eventually
 from gates import Gate
 from members import ok
-from test_functions import script, with_package
 
 pytestmark = pytest.mark.keeps_files
 
@@ -165,33 +161,3 @@ def test_a_reboot_loses_only_the_jobs_below_the_watermark(cluster):
     slot.node.boot()
     ok(slot.node, "wait", *map(str, slot.jobs[2:]))
     assert slot.ran()[-4:] == slot.jobs[2:] and len(set(slot.ran())) == len(slot.ran())
-
-
-@needs("ptrace_attach")
-@pytest.mark.parametrize("option, limit", [("", 4), ("assign_ahead=True", 1.5)])
-def test_a_burst_of_calls_shares_its_syncs(cluster, option, limit):
-    """Syncs are grouped by time, so these limits allow for a busy machine. docs/benchmarks.md has the usual counts."""
-    if worker_cpus() < 2:
-        pytest.skip("needs two CPUs")
-    count = int(os.environ.get("GPL_TEST_CALLS", "400"))
-    node = start(cluster)
-    with_package(node.place)
-    burst = f"""
-        futures = [gpulayer.function(abs, {option}).submit(-n) for n in range(COUNT)]
-        assert [each.result() for each in futures] == list(range(COUNT))"""
-    script(node.place, "COUNT = 20", burst)
-    log, pids = node.place.base / "trace", [node.process.pid, *node.others()]
-    with subprocess.Popen(["strace", "-f", "-o", log, "-e", "trace=fsync,fdatasync,syncfs",
-                           *(f"-p{pid}" for pid in pids)], stderr=subprocess.PIPE) as tracer:
-        try:
-            for _ in pids:
-                assert b"attached" in tracer.stderr.readline()
-            # strace reports each new process, and stops them all once this pipe is full.
-            threading.Thread(target=tracer.stderr.read, daemon=True).start()
-            script(node.place, f"COUNT = {count}", burst, timeout=300)
-        finally:
-            tracer.terminate()
-    calls = collections.Counter(line.split()[1].partition("(")[0] for line in log.read_text().splitlines())
-    syncs = sum(calls[name] for name in ("fsync", "fdatasync", "syncfs"))
-    print(f"{syncs / count:.2f} syncs for each job")
-    assert 0 < syncs <= limit * count

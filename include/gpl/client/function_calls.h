@@ -36,6 +36,7 @@ struct CallList {
   bool fails_without_files = false;
   /// The directory for large return values: see ValueSpool.
   std::string segments = {};
+  bool is_in_burst = false;  ///< see wire::SubmitJob
 };
 
 /// Explains why a task with this outcome has left a call without an answer.

@@ -88,6 +88,8 @@ class Session {
   /// Holds back what is sent during this time, so that the peer gets it together. Does nothing
   /// while an earlier call is in effect.
   void collect_for(Duration time);
+  /// Ends that time early.
+  void send_collected();
   /// Sends requests that change nothing all at once, and waits for their responses. The next `ask`
   /// of each gets those without a round trip. Responses of earlier calls are dropped.
   void prefetch(const std::vector<wire::Question>& questions);
@@ -153,7 +155,6 @@ class Session {
 
   Session(std::unique_ptr<posix::Loop> loop, PeerPlace place, const Voice& voice);
 
-  void send_collected();
   void dial();
   template <class Socket>
   void dialed(Result<Socket> socket);

@@ -403,6 +403,18 @@ struct AddGpuTime {
   friend bool operator==(const AddGpuTime&, const AddGpuTime&) = default;
 };
 
+/// Stands for the preceding Submit of its log entry, with another request, time and payload. The
+/// payload is JobSpec::sealed if that is set, and otherwise JobSpec::calls. See bursts.h.
+struct RepeatSubmit {
+  static constexpr FeatureLevel added_in = 5;
+  RequestId request;
+  std::string head;
+  std::uint32_t shared_bytes = 0;  ///< follow `head`, from the same offset of the preceding payload
+  std::string tail;
+  Instant at;
+  friend bool operator==(const RepeatSubmit&, const RepeatSubmit&) = default;
+};
+
 }  // namespace gpl::command
 
 namespace gpl {
@@ -417,16 +429,16 @@ inline constexpr AddedEnumerator<CopyKind> added<CopyKind::checkpoint> = {4, Cop
 
 /// In the order of their numbers in the log: append only.
 struct Commands
-    : Alternatives<command::Submit, command::Place, command::PlaceGang, command::Start,
-                   command::Report, command::Cancel, command::Hold, command::Release,
-                   command::PeerUp, command::PeerDown, command::PeerForgotten, command::LeasesOver,
-                   command::Prune, command::SetFeatureLevel, command::SetEpoch, command::Modify,
-                   command::Withdraw, command::Checkpoint, command::GiveUpPeer, command::Copied,
-                   command::SetReadiness, command::ReplaceReplicas, command::Wake,
-                   command::SetQuota, command::UsageTick, command::Preempt, command::ChangeRoster,
-                   command::RecordAction, command::ChangePool, command::PlaceAhead,
-                   command::SetGpuIdleness, command::SetHistoryLimits, command::Requeue,
-                   command::BeginJobs, command::FreeResources, command::AddGpuTime> {};
+    : Alternatives<
+          command::Submit, command::Place, command::PlaceGang, command::Start, command::Report,
+          command::Cancel, command::Hold, command::Release, command::PeerUp, command::PeerDown,
+          command::PeerForgotten, command::LeasesOver, command::Prune, command::SetFeatureLevel,
+          command::SetEpoch, command::Modify, command::Withdraw, command::Checkpoint,
+          command::GiveUpPeer, command::Copied, command::SetReadiness, command::ReplaceReplicas,
+          command::Wake, command::SetQuota, command::UsageTick, command::Preempt,
+          command::ChangeRoster, command::RecordAction, command::ChangePool, command::PlaceAhead,
+          command::SetGpuIdleness, command::SetHistoryLimits, command::Requeue, command::BeginJobs,
+          command::FreeResources, command::AddGpuTime, command::RepeatSubmit> {};
 using Command = OneOf<Commands>;
 
 /// "submit", "place gang", ...

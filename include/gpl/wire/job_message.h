@@ -23,6 +23,7 @@ struct SubmitJob {
   bool attached = false;
   bool again = false;  ///< it was asked before: what became of it is told, not what would now
   Hint<4, std::string> packages = {};  ///< PackageRecord::list of its Python environment
+  Hint<5, bool> is_in_burst = {};      ///< it was sent with other calls, and may wait for them
 };
 
 /// Answered with Done (it is so, or was already), or Refused.

@@ -202,6 +202,7 @@ Status FunctionCalls::submit(Session& session, CallValues& values) {
   sources_ = Sources::unchecked;
   streams_.clear();
   first_ = {id.value(), std::move(job).value(), request_.secrets, !calls_.is_detached};
+  first_.is_in_burst = calls_.is_in_burst;
   first_.job.parent = enclosing_job();
   if (const char* task = std::getenv("GPL_TASK_ID"))
     first_.job.parent_task = TaskId{number_in<std::uint64_t>(task).value_or(0)};

@@ -119,6 +119,7 @@ struct Effect {
 
 // One for every command. An Error: it does not fit the state, and nothing was changed.
 Status apply(State& state, const command::Submit& submit, Effect& effect);
+Status apply(State& state, const command::RepeatSubmit& repeat, Effect& effect);
 Status apply(State& state, const command::Place& place, Effect& effect);
 Status apply(State& state, const command::PlaceGang& place, Effect& effect);
 Status apply(State& state, const command::PlaceAhead& place, Effect& effect);

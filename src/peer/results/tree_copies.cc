@@ -95,7 +95,7 @@ void TreeCopies::finish(const Key& key, const Status& status) {
 }
 
 void TreeCopies::make_first_copy(const wire::KeepCopy& item, std::optional<PeerId> preferred,
-                                 std::function<void(const Result<PeerId>&)> done) {
+                                 OnCopied done) {
   std::vector<PeerId> peers =
       deps_.mesh.trusted(preferred.value_or(deps_.replicated.consensus().facts().leader));
   if (const ClusterState* state = deps_.replicated.known_state())
@@ -106,6 +106,18 @@ void TreeCopies::make_first_copy(const wire::KeepCopy& item, std::optional<PeerI
       [done = std::move(done)](PeerId peer, const Result<wire::Done>& kept) {
         done(kept.ok() ? Result<PeerId>(peer) : Error{Code::io, kept.error().message});
       });
+}
+
+void TreeCopies::share_first_copy(const wire::KeepCopy& item, std::optional<PeerId> preferred,
+                                  OnCopied done) {
+  const auto [entry, is_new] =
+      first_copies_.try_emplace({item.trees, preferred.value_or(PeerId{})});
+  entry->second.push_back(std::move(done));
+  if (!is_new) return;
+  make_first_copy(item, preferred, ticket_.guard([this, at = entry](const Result<PeerId>& holder) {
+    const auto waiting = first_copies_.extract(at);
+    for (const OnCopied& each : waiting.mapped()) each(holder);
+  }));
 }
 
 void TreeCopies::cancel(JobId job) {

@@ -34,6 +34,8 @@ class TreeCopies : public CopyStore {
     const JobSecrets& secrets;
   };
 
+  using OnCopied = std::function<void(const Result<PeerId>&)>;
+
   explicit TreeCopies(const Dependencies& dependencies) : deps_(dependencies) {}
 
   Holding holding(const CopyItem& item, TaskId task) const override;
@@ -44,8 +46,10 @@ class TreeCopies : public CopyStore {
   /// Gives a second holder to trees and secrets that this peer is about to record in the log.
   /// `preferred` is tried first, and is the leader by default. `done` gets the holder, and may be
   /// called within the call. It gets Code::not_found if no peer could be asked.
-  void make_first_copy(const wire::KeepCopy& item, std::optional<PeerId> preferred,
-                       std::function<void(const Result<PeerId>&)> done);
+  void make_first_copy(const wire::KeepCopy& item, std::optional<PeerId> preferred, OnCopied done);
+  /// The same for a job without secrets, but joins a request for the same trees that is in
+  /// progress.
+  void share_first_copy(const wire::KeepCopy& item, std::optional<PeerId> preferred, OnCopied done);
 
  private:
   using Key = std::pair<JobId, ContentId>;  ///< the ID is that of a checkpoint, or empty
@@ -61,6 +65,9 @@ class TreeCopies : public CopyStore {
 
   Dependencies deps_;
   std::map<Key, Transfer> transfers_;
+  /// By trees and preferred holder.
+  std::map<std::pair<std::vector<ContentId>, PeerId>, std::vector<OnCopied>> first_copies_;
+  Ticket ticket_;
 };
 
 }  // namespace gpl::peer

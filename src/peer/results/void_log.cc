@@ -10,6 +10,7 @@
 
 #include "gpl/artifact/hard_links.h"
 #include "gpl/attempt/attempt_folder.h"
+#include "gpl/core/bursts.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
@@ -61,8 +62,9 @@ Result<ClusterState> replay_void_log(const std::string& path) {
   }
   for (const raft::Entry& entry : log.value().restored.entries) {
     if (entry.kind != raft::EntryKind::command) continue;
-    const auto commands = wire::decode<std::vector<Command>>(entry.data);
+    auto commands = wire::decode<std::vector<Command>>(entry.data);
     if (!commands.ok()) return commands.error();
+    expand_burst(commands.value());
     for (const Command& command : commands.value()) (void)state.apply(command);
   }
   return state;

@@ -79,7 +79,8 @@ std::variant<command::Submit, wire::Refused> admit(const ClusterState& state,
                                                    const wire::SubmitJob& asked,
                                                    const Submitter& submitter, bool all_reported,
                                                    Instant now, bool may_place,
-                                                   const std::set<PeerId>& away) {
+                                                   const std::set<PeerId>& away,
+                                                   const command::Submit* previous) {
   const JobDescription& job = asked.job;
   if (const Status valid = validate(job); !valid.ok()) return refusal(valid.error());
   if (state.find_request(asked.request))  // told again: answered with what it made then
@@ -96,7 +97,11 @@ std::variant<command::Submit, wire::Refused> admit(const ClusterState& state,
   std::vector<command::Placing> placings;
   if (may_place)
     placings = place_at_submit(state, job, now, away, submitter.peer, person_of(submitter, job));
-  if (placings.empty() && !job.allow_pending) {
+  const bool is_feasible = previous != nullptr && !previous->job.allow_pending &&
+                           previous->job.requirement == job.requirement &&
+                           previous->job.shape == job.shape &&
+                           previous->job.spec.time_limit == job.spec.time_limit;
+  if (placings.empty() && !job.allow_pending && !is_feasible) {
     Explanation explanation = explain_new(state, job.requirement, all_reported, now,
                                           least_peers(job.shape), job.spec.time_limit);
     if (explanation.verdict == Verdict::never) return never(job, std::move(explanation));

@@ -19,12 +19,13 @@ namespace gpl::peer {
 /// log: the command, with the places where it starts at once. Refused: 125 when no peer could ever
 /// run it (unless it allows that) or its dependencies are unknown, 2 when it makes no sense.
 /// `all_reported`: as of explain_new. Without `may_place` it waits for its turn; `away`: peers that
-/// get nothing.
+/// get nothing. `previous` was admitted milliseconds ago, and its check of the peers is reused.
 std::variant<command::Submit, wire::Refused> admit(const ClusterState& state,
                                                    const wire::SubmitJob& asked,
                                                    const Submitter& submitter, bool all_reported,
                                                    Instant now, bool may_place = true,
-                                                   const std::set<PeerId>& away = {});
+                                                   const std::set<PeerId>& away = {},
+                                                   const command::Submit* previous = nullptr);
 
 /// Every peer of the cluster has reported, or has had the time to: then what none of them can do is
 /// known.

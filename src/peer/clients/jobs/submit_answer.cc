@@ -57,14 +57,16 @@ Error missing_inputs() {
 }
 
 /// Its secrets go if it is refused for good; what only may have been lost is told again.
-void propose_submit(const SubmitContext& context, Command command, Consensus::Done told) {
+void propose_submit(const SubmitContext& context, Command command, Consensus::Done told,
+                    bool is_in_burst = false) {
   const RequestId request = std::get<command::Submit>(command).request;
-  context.replicated.propose(std::move(command),
-                             [&context, request, told = std::move(told)](Result<Applied> applied) {
-                               if (applied.ok() && applied.value().refused)
-                                 context.secrets.remove(request);
-                               told(std::move(applied));
-                             });
+  Consensus::Done done = [&context, request, told = std::move(told)](Result<Applied> applied) {
+    if (applied.ok() && applied.value().refused) context.secrets.remove(request);
+    told(std::move(applied));
+  };
+  Consensus& consensus = context.replicated.consensus();
+  if (is_in_burst) return consensus.propose_in_burst(std::move(command), std::move(done));
+  consensus.propose(std::move(command), std::move(done));
 }
 
 /// One submit, until it is acknowledged: once the job is durable, and its tree and secrets are with
@@ -236,9 +238,10 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
     if (asked_.job.spec.calls && !may_call_from(*state, *asked_.job.parent))
       asked_.job.parent = JobId{};
     if (!set_service_owners(session(), question(), *state, asked_.job)) return;
-    auto admitted = admit(*state, asked_, owner,
-                          all_have_reported(context().replicated.consensus()), posix::wall_clock(),
-                          context().placer.can_place(*state), context().placer.unlinked(*state));
+    auto admitted =
+        admit(*state, asked_, owner, all_have_reported(context().replicated.consensus()),
+              posix::wall_clock(), context().placer.can_place(*state),
+              context().placer.unlinked(*state), context().replicated.consensus().last_of_burst());
     if (auto* refused = std::get_if<wire::Refused>(&admitted)) return answer(std::move(*refused));
     if (!context().log_keys.seal(*state, std::get<command::Submit>(admitted).job.spec))
       return answer(wire::Again{"the cluster is replacing the key that encrypts job variables"});
@@ -304,7 +307,13 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
     // copied.
     if (asked_.attached && worker && !asked_.job.requirement.data.empty())
       held_limit_ = context().local.loop.after(held_for_attached_within, held);
-    propose_submit(context(), std::move(command), on_applied);
+    propose_submit(context(), std::move(command), on_applied, is_in_burst());
+  }
+
+  bool is_in_burst() const {
+    const ClusterState* state = context().replicated.state();
+    return *asked_.is_in_burst && state != nullptr &&
+           state->feature_level() >= command::RepeatSubmit::added_in;
   }
 
   /// The peer that `plan_copies` chooses for trees that no worker needs whole.
@@ -327,13 +336,15 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
     const wire::KeepCopy item{asked_.request, local.identity.peer, trees_of(asked_.job),
                               asked_.secrets};
     if (item.trees.empty() && item.secrets.empty()) return done();
-    context().tree_copies.make_first_copy(
-        item, worker != item.home ? worker : std::nullopt,
-        [&local, done](const Result<PeerId>& holder) {
-          if (!holder.ok() && holder.error().code != Code::not_found)
-            local.note("cannot copy a job's files to a second peer: " + holder.error().message);
-          done();
-        });
+    if (worker == item.home) worker.reset();
+    const auto copied = [&local, done](const Result<PeerId>& holder) {
+      if (!holder.ok() && holder.error().code != Code::not_found)
+        local.note("cannot copy a job's files to a second peer: " + holder.error().message);
+      done();
+    };
+    if (is_in_burst() && item.secrets.empty())
+      return context().tree_copies.share_first_copy(item, worker, copied);
+    context().tree_copies.make_first_copy(item, worker, copied);
   }
 
   void look() {

@@ -339,6 +339,16 @@ void Consensus::propose_together(std::vector<Command> commands, Done done) {
   after_event();
 }
 
+void Consensus::propose_in_burst(Command submit, Done done) {
+  if (state() == nullptr || state()->feature_level() < command::RepeatSubmit::added_in ||
+      !fit_to_cluster(*state(), submit).ok())
+    return propose(std::move(submit), std::move(done));
+  const bool is_first = last_of_burst() == nullptr;
+  proposals_.add_to_burst(clock_.now(), std::move(submit), std::move(done));
+  // The timer is then set until the burst is proposed.
+  if (is_first) after_event();
+}
+
 /// A peer whose state is not current yet could not tell what came of them.
 void Consensus::run_proposals(Moment now) {
   PeerId leader;

@@ -97,6 +97,9 @@ class Consensus {
   void propose(Command command, Done done) {
     propose_together({std::move(command)}, std::move(done));
   }
+  /// Like `propose`, for a function call that further ones follow. See Proposals::add_to_burst.
+  void propose_in_burst(Command submit, Done done);
+  const command::Submit* last_of_burst() const { return proposals_.last_of_burst(); }
   /// See Proposals::withdraw.
   bool withdraw(const RequestId& request) { return proposals_.withdraw(request); }
   /// Before this goes while the peer stays: who has to be told what.

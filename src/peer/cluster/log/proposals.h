@@ -40,6 +40,9 @@ class Proposals {
   // Events. `leader`: 0, nobody, also while this peer is not ready.
   /// Commands of one entry; told is what the first of them did.
   void add(Moment now, std::vector<Command> commands, Done done);
+  /// Adds a Submit that waits briefly, in order to share its entry with further ones. Only reports
+  /// and copy records overtake it. Requires the feature level of RepeatSubmit.
+  void add_to_burst(Moment now, Command submit, Done done);
   void leader_is(Moment now, PeerId leader);
   /// What was asked there may not have arrived.
   void unlinked(Moment now, PeerId peer);
@@ -61,6 +64,8 @@ class Proposals {
   /// When `tick` is due at the latest.
   std::optional<Moment> wake_at() const;
   std::size_t pending() const { return pending_.size(); }
+  /// The latest Submit that still waits for further ones, or null.
+  const command::Submit* last_of_burst() const;
 
  private:
   enum class Stage {
@@ -70,7 +75,8 @@ class Proposals {
   };
   struct Pending {
     std::vector<Command> commands;
-    Done done;
+    std::vector<Done> done;  ///< one, or in a burst one for each command
+    bool is_burst = false;
     Moment until;
     Stage stage = Stage::waiting;
     Moment due;  ///< waiting: proposed then; asked: the answer is taken for lost
@@ -81,13 +87,16 @@ class Proposals {
   };
   using Place = std::map<std::uint64_t, Pending>::iterator;
 
+  Place enqueue(Moment now, Pending pending);
+  void close_burst();
   void propose(Moment now, Place place);
   void propose_waiting(Moment now);
   void put(Moment now, Pending& pending, std::uint64_t number, Replica::Proposed where);
   void again(Moment now, Pending& pending, bool at_once);
-  void finish(Place place, Result<Applied> result);
+  void finish(Place place, const Result<Applied>& result);
+  void finish_burst(Place place, const AppliedEntry& entry);
   void expire(Moment now);
-  void give_up(Place place, Error why);
+  void give_up(Place place, const Error& why);
   void look_again(Moment at);
 
   PeerId self_;
@@ -96,6 +105,9 @@ class Proposals {
   std::uint64_t last_ = 0;
   std::map<std::uint64_t, Pending> pending_;  ///< by number: in the order that they came
   std::multimap<raft::Index, std::uint64_t> placed_;
+  Pending burst_;  ///< joins `pending_` when it is full or no call has followed
+  Moment burst_grew_at_;
+  std::size_t burst_bytes_ = 0;
   std::size_t waiting_ = 0;
   bool proposing_ = false;
   raft::Index applied_ = 0;

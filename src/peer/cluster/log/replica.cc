@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "gpl/core/bursts.h"
 #include "gpl/core/upgrade.h"
 #include "gpl/store/snapshot_file.h"
 #include "gpl/wire/codec.h"
@@ -223,6 +224,7 @@ void Replica::apply(raft::Entry& entry) {
                          " cannot be read: " + commands.error().message +
                          ". If a newer gpl wrote it, start that version on this machine"});
       done.commands = std::move(commands).value();
+      expand_burst(done.commands);
       for (const auto& command : done.commands) {
         done.results.push_back(state_.apply(command));
         for (const auto& [job, whole] : std::exchange(done.results.back().abridged, {}))
