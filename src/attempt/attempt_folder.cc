@@ -283,6 +283,14 @@ bool AttemptFolder::has_untouched_work() const {
   return true;
 }
 
+Status AttemptFolder::link_python(const std::string& python) const {
+  if (artifact::read_link(folder_.get(), "bin/python").value_or("") == python) return success();
+  ::mkdirat(folder_.get(), "bin", 0700);
+  ::unlinkat(folder_.get(), "bin/python", 0);
+  if (::symlinkat(python.c_str(), folder_.get(), "bin/python") == 0) return success();
+  return posix::io_error("cannot create " + path_ + "/bin/python");
+}
+
 Status AttemptFolder::write_project_path(const std::string& path) {
   if (std::exchange(has_project_path_, !path.empty())) ::unlinkat(folder_.get(), "project", 0);
   if (path.empty() || ::symlinkat(path.c_str(), folder_.get(), "project") == 0) return success();

@@ -62,12 +62,12 @@ bool is_as_new(int folder) {
     if (name == "work") {
       has_work = true;
     } else if (name != "order" && name != "stdout" && name != "stderr" && name != "skipped" &&
-               name != "times") {
+               name != "times" && name != "bin") {
       return false;
     }
   }
   for (const std::string& name : names.value())
-    if (name != "work" && !empty_file(folder, name)) return false;
+    if (name != "work" && name != "bin" && !empty_file(folder, name)) return false;
   return has_work
              ? remove_empty_chain(folder, "work") && posix::is_empty_private_folder(folder, "work")
              : ::mkdirat(folder, "work", 0700) == 0;

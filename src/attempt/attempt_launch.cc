@@ -140,10 +140,7 @@ Status take_python(const AttemptOrder& order, const Groundwork& found, const Att
   if (!found.uv_folder.empty()) source.python_folder.insert(0, found.uv_folder + ":");
   source.python = found.python_root;
   if (!found.is_python3_alone) return success();
-  ::mkdirat(attempt.descriptor(), "bin", 0700);
-  ::unlinkat(attempt.descriptor(), "bin/python", 0);  // of the attempt that had the folder before
-  if (::symlinkat(found.python.c_str(), attempt.descriptor(), "bin/python") != 0)
-    return posix::io_error("cannot create " + attempt.path() + "/bin/python");
+  if (Status linked = attempt.link_python(found.python); !linked.ok()) return linked;
   source.python_folder += ":" + attempt.path() + "/bin";
   return success();
 }

@@ -190,6 +190,8 @@ class AttemptFolder {
   Status make_directory(const std::string& directory);
   /// Of a `work` that was empty: it is as it was.
   bool has_untouched_work() const;
+  /// Sets the link `bin/python`, unless an earlier attempt has left the same one.
+  Status link_python(const std::string& python) const;
   /// Sets the link `project`. "" removes it.
   Status write_project_path(const std::string& path);
   /// `attempt` is the path of an attempt's directory. Returns "" if there is no such link.

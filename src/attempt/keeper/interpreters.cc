@@ -12,6 +12,7 @@
 #include "attempt/guard.h"
 #include "attempt/isolation/errands.h"
 #include "attempt/project_view.h"
+#include "gpl/artifact/folder.h"
 #include "gpl/attempt/lent_work.h"
 #include "gpl/core/job_fields.h"
 #include "gpl/core/text.h"
@@ -120,6 +121,14 @@ struct Interpreters::Interpreter {
     const posix::Fd its(ends[1]);
     launch.command.argv.emplace_back("--warm");
     std::erase_if(launch.command.environment, is_of_task);
+    // The first call's directory is reused under another name.
+    const std::string bin = launch.work.substr(0, launch.work.rfind('/')) + "/bin";
+    if (const std::string python =
+            artifact::read_link(AT_FDCWD, (bin + "/python").c_str()).value_or("");
+        !space && !python.empty()) {
+      if (Status linked = folder.link_python(python); !linked.ok()) return linked;
+      move_command(launch.command, bin, folder.path() + "/bin");
+    }
     move_command(launch.command, std::exchange(launch.work, work), work);
     for (std::string& variable : launch.command.environment)
       if (variable.starts_with("TMPDIR=")) variable = "TMPDIR=" + temp_folder;
