@@ -564,12 +564,15 @@ below@5, with earlier@5)
 *26 ask health* ()
 	Response: health.
 
-*27 follow attempt* (attempt, job, task, out bytes, err bytes, attached, delivers@3)
+*27 follow attempt* (attempt, job, task, out bytes, err bytes, attached, delivers@3,
+takes record@5, batch...@5)
 	Peers only. Streams the output of one attempt on the receiving peer, starting at
 	these offsets. Responses: output, then attempt over. The response is refused if
 	the peer has nothing of the attempt. _Delivers_ means that an attached
 	client receives the output, so the worker may delete it as it does for its own
-	clients.
+	clients. With _takes record_, small output comes in attempt over, and output may be
+	left out. With _batch_, the only response is attempt over, with the records of up to
+	128 of these attempts.
 
 *28 fetch manifest* (tree, offset)
 	Peers only. Reads the manifest of a complete tree, starting at _offset_. Response:
@@ -840,9 +843,10 @@ single copies@4, cannot recover@4, history@4, is incomplete@5, was restored@5) _
 *16 health* (rows...)
 	The findings about the peer that *gpl-doctor*(1) shows.
 
-*17 attempt over* (outcome?, started at?)
+*17 attempt over* (outcome?, started at?, records...@5)
 	All stored output of the attempt has been sent, and its output files are durable
 	or cannot be collected. _Outcome_ is absent if the peer does not know it.
+	Each record is (ended, packed, made nothing), the whole output of one attempt.
 
 *18 tree piece* (data, last)
 	At most 1 MiB of the manifest. _Last_ marks its end.
@@ -1042,13 +1046,14 @@ as lost otherwise.
 	_Instance_ is "".
 
 *1 start* (order, secrets..., followed, remark, submitter, others..., limits@3, isolation?@3,
-may journal output@4)
+may journal output@4, may record output@5)
 	Runs an attempt. It is ignored if the keeper already knows the attempt. If the
 	attempt has files, the keeper requests them with needs files. _Followed_ acts as a
 	follow from offset 0. _Remark_ is written at the start of standard error. _Others_
 	are further tasks of the same assignment, to be started in the same way. Those
 	that are not due to start soon are dropped when the connection ends. _May journal
-	output_ lets the keeper store small output in its journal from then on.
+	output_ lets a keeper of 0.3.0 store small output in its journal. _May record
+	output_ lets small output become a record instead of files.
 
 *2 end* (attempt, only waiting, kind@4, revokes@4)
 	Terminates an attempt with SIGTERM and then SIGKILL. Kinds: prompt (at most 10 s
@@ -1135,6 +1140,10 @@ tree@5, remark@5, has upper@5)
 	Level 4. The keeper stops every running attempt with its grace period and reports it as
 	lost. It starts no other attempt, and exits once the peer has disconnected.
 
+*21 drop records* (attempts..., erases)
+	Level 5. The peer has stored these records durably. With _erases_, the keeper rewrites
+	its journal without dropped and discarded output.
+
 # MESSAGES FROM THE KEEPER
 
 *0 keeper hello* (oldest protocol, newest protocol, version, instance) _(+)_
@@ -1149,10 +1158,11 @@ tree@5, remark@5, has upper@5)
 *2 input taken* (attempt, offset, exec?)
 	As the peer's response input taken.
 
-*3 ended* (job, task, attempt, forgotten, left nothing, usage?@3)
+*3 ended* (job, task, attempt, forgotten, left nothing, usage?@3, record?@5)
 	The attempt's outcome is on disk and synced. _Forgotten_ means that forget was
-	received for it. _Left nothing_ means that it has no output and no output files;
+	received for it. _Left nothing_ means that it has left at most a record;
 	it then has no directory, and no grew is sent. Only the first message has _usage_.
+	_Record_ is (out bytes, err bytes, packed). _Packed_ is empty after drop records.
 
 *4 running* (attempt, job, task, started at?, pid@3)
 	The attempt is running. The message is omitted for a task that ends immediately
@@ -2324,6 +2334,10 @@ is paused, is removed, failures, round start, last event, last error, engine pro
 
 *machine resources* (peer, name, totals, cpus, memory bytes, gpus, gpu memory bytes, current?, idle..., history start, history step, history...)
 	The four fields after _totals_ are the reservation. The history has at most 120 samples.
+
+*attempt record* (ended, packed, made nothing)
+
+*recorded output* (out bytes, err bytes, packed)
 
 *final usage* (cpu ms, max resident bytes)
 	As *wait4*(2) reports them for an attempt's first process.

@@ -675,7 +675,8 @@ _peer/_
 	GPUs, and the last 256 Python environments that jobs selected by path.
 
 _attempts/_
-	The logs and output files of jobs that ran here.
+	The logs and output files of jobs that ran here. Logs of up to 16 KiB share the
+	files in _records/_, here and in _mirrors/_.
 
 _caches/_
 	The cache directories of jobs; see *gpl-data*(1).

@@ -61,8 +61,11 @@ bool is_as_new(int folder) {
   for (const std::string& name : names.value()) {
     if (name == "work") {
       has_work = true;
+    } else if (name == "bin") {
+      // An isolated interpreter may still have it mounted, or the job may have added programs.
+      if (!posix::remove_tree_at(folder, name).ok()) return false;
     } else if (name != "order" && name != "stdout" && name != "stderr" && name != "skipped" &&
-               name != "times" && name != "bin") {
+               name != "times") {
       return false;
     }
   }

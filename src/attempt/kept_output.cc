@@ -176,6 +176,22 @@ void KeptOutput::rotate() {
   patient_ = false;
 }
 
+void KeptOutput::hold() {
+  record_.emplace();
+  is_held_ = true;
+}
+
+void KeptOutput::release(Moment now) {
+  if (!std::exchange(is_held_, false)) return;
+  held_since_.reset();
+  const std::vector<RecordPiece> pieces = record_->pieces;  // a failed write drops the record
+  for (const RecordPiece& piece : pieces) {
+    put_at_ = piece.written_at;
+    store(piece.stream, piece.data, now);
+  }
+  put_at_.reset();
+}
+
 int KeptOutput::wanted(Stream stream) {
   const Kept& kept = of(stream);
   // In their order neither is read without the other.
@@ -215,12 +231,13 @@ void KeptOutput::retry(Moment now) {
   if (!retry_at_ || now < *retry_at_) return;
   retry_at_.reset();
   for (const Stream stream : streams) {
-    take(stream, {}, now);
+    store(stream, {}, now);
   }
 }
 
 std::size_t KeptOutput::put(Stream stream, std::string_view bytes, Moment now,
                             std::optional<Instant> at) {
+  if (is_held_ && !bytes.empty() && !record_->has_room(bytes.size())) release(now);
   put_at_ = at;
   const std::size_t all = bytes.size();
   if (retry_at_ && now < *retry_at_) return 0;
@@ -272,22 +289,6 @@ bool KeptOutput::finish(Moment now, bool give_up) {
     if (pending.empty()) close(stream);
   }
   return kept_[0].pending.empty() && kept_[1].pending.empty();
-}
-
-std::optional<std::array<std::string, 3>> KeptOutput::read_files(std::size_t max_total) const {
-  const std::array<std::uint64_t, 3> sizes{bytes(Stream::out), bytes(Stream::err),
-                                           marks_ * sizeof(OutputMark)};
-  if (stored() != written() || written() + sizes[2] > max_total) return std::nullopt;
-  const std::array<int, 3> files{of(Stream::out).file.get(), of(Stream::err).file.get(),
-                                 times_file_.get()};
-  std::array<std::string, 3> contents;
-  for (std::size_t i = 0; i < contents.size(); ++i) {
-    contents[i].resize(sizes[i]);
-    if (sizes[i] > 0 &&
-        std::cmp_not_equal(::pread(files[i], contents[i].data(), sizes[i], 0), sizes[i]))
-      return std::nullopt;
-  }
-  return contents;
 }
 
 std::optional<std::string> KeptOutput::take_note() { return std::exchange(note_, std::nullopt); }
@@ -379,14 +380,26 @@ bool KeptOutput::punch(const Kept& kept, std::uint64_t from, std::uint64_t to) {
   return can_punch_ && posix::punch_hole(kept.file.get(), from, to - from);
 }
 
-/// Behind what is pending. Where the job does not wait for space, its last bytes do.
 void KeptOutput::take(Stream stream, std::string_view bytes, Moment now) {
+  if (record_ && record_->has_room(bytes.size())) {
+    record_->append(stream, bytes, posix::wall_clock());
+  } else {
+    release(now);
+    record_.reset();
+  }
+  if (!is_held_) return store(stream, bytes, now);
+  if (!held_since_) held_since_ = now;
+}
+
+/// Behind what is pending. Where the job does not wait for space, its last bytes do.
+void KeptOutput::store(Stream stream, std::string_view bytes, Moment now) {
   std::string both = std::exchange(of(stream).pending, {});
   if (!both.empty()) bytes = both.append(bytes);
   while (!bytes.empty()) {
     bytes = write(stream, bytes);
     if (bytes.empty()) return full_since_.reset();
     const int why = errno;
+    record_.reset();
     if (!full_since_) full_since_ = now;
     if (written() >= little_output_bytes || now - *full_since_ >= space_patience) patient_ = false;
     const bool freed = !patient_ && folder_ < 0 && free_space();

@@ -125,7 +125,7 @@ def test_a_lost_copy_is_replaced_but_a_forgotten_one_is_not(three):
     destroy(holder)
     remove(worker, holder)
     await_copies(worker, kept)
-    assert len(list((third.state() / "mirrors").iterdir())) == 3
+    assert sum(path.read_bytes().count(b"task\n") for path in third.state().glob("mirrors/*/*")) == 3
     done = third("logs", str(forgotten))
     assert (done.returncode, done.stdout) == (125, b"")
     assert f"tasks 0-2 of job {forgotten} is no longer stored" in done.stderr.decode()

@@ -168,7 +168,7 @@ def test_small_output_of_a_lone_peer_returns_from_the_keepers_journal(gpl, run, 
     with contextlib.ExitStack() as stack:
         stack.callback(disk.unmount)
         stack.enter_context(Cluster(gpl, run.base, 0)).add(node=node)
-        eventually(lambda: node.status()["feature_level"] >= 4, 20, "that the keeper may journal output")
+        eventually(lambda: node.status()["feature_level"] >= 5, 20, "that the keeper may journal output")
         jobs = [node.submit("--", "sh", "-c", f"echo out{n}; echo err{n} >&2") for n in range(3)]
         assert node("wait", *map(str, jobs)).returncode == 0
         disk.cut(journal)

@@ -112,8 +112,9 @@ def test_the_last_copies_of_a_checkpoint_and_a_value_survive_a_restore(gpl):
         state = state_directory(lab2)
         lab2.worker.kill()
         lab2.worker.wait()
+        journal = (state / "attempts/exits").read_bytes()
         gate.open()  # The end of this call reaches no log.
-        eventually(lambda: sum(path.stat().st_size > 0 for path in state.glob("attempts/[!.]*/stdout")) == 2)
+        eventually(lambda: (state / "attempts/exits").read_bytes() != journal)
         ok(lab1, "cancel", job)
         lab1("wait", job)
         stop(lab1)

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "gpl/attempt/output_record.h"
 #include "gpl/core/result.h"
 #include "gpl/core/time.h"
 #include "gpl/posix/fd.h"
@@ -76,6 +77,17 @@ class KeptOutput {
   /// waits for a follower or for disk space. Call it before the first byte.
   void rotate();
 
+  /// Also collects the output as a record, for as long as it fits. Until `release`, or until it no
+  /// longer fits, it is held in memory only and `bytes` stays 0. Call it before the first byte.
+  void hold();
+  /// Writes the held output, and all that follows, to the files.
+  void release(Moment now);
+  bool is_held() const { return is_held_; }
+  /// When the first held byte arrived.
+  std::optional<Moment> held_since() const { return held_since_; }
+  /// All the output so far, if it is a record.
+  const std::optional<OutputRecord>& record() const { return record_; }
+
   /// -1 when it is not to be read now: at its end, or there is no room.
   int wanted(Stream stream);
   /// Whether its end has not been reached.
@@ -99,9 +111,6 @@ class KeptOutput {
   bool finish(Moment now, bool give_up);
 
   std::uint64_t bytes(Stream stream) const { return of(stream).written; }
-  /// The contents of `stdout`, `stderr` and `times`. Nothing if output was skipped, or if they have
-  /// more than `max_total` bytes together.
-  std::optional<std::array<std::string, 3>> read_files(std::size_t max_total) const;
   /// What went wrong, once: for the peer's log.
   std::optional<std::string> take_note();
 
@@ -132,6 +141,7 @@ class KeptOutput {
   void skip(Stream stream, std::uint64_t from, std::uint64_t to);
   bool punch(const Kept& kept, std::uint64_t from, std::uint64_t to);
   void take(Stream stream, std::string_view bytes, Moment now);
+  void store(Stream stream, std::string_view bytes, Moment now);
   std::string_view write(Stream stream, std::string_view bytes);
   bool free_space();
   void halve_heads();
@@ -146,6 +156,9 @@ class KeptOutput {
 
   std::array<Kept, 2> kept_;
   int folder_ = -1;  ///< while there are no files
+  std::optional<OutputRecord> record_;
+  std::optional<Moment> held_since_;
+  bool is_held_ = false;
   WriteOrder* order_ = nullptr;
   posix::Fd skipped_file_;
   posix::Fd times_file_;

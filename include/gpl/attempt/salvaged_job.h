@@ -18,8 +18,9 @@ inline constexpr const char* spawned_answer_path = ".gpl/values/answer";
 
 struct SalvagedFile {
   std::string directory;
-  artifact::Entry entry;               ///< its path is relative to `directory`
-  std::optional<std::string> content;  ///< as artifact::hash_files returns it, if known
+  artifact::Entry entry;                  ///< its path is relative to `directory`
+  std::optional<std::string> content;     ///< as artifact::hash_files returns it, if known
+  std::optional<std::string> bytes = {};  ///< if set, the file is written instead of linked
 };
 
 /// The results of a cluster job that a leaving peer cannot hand over, and keeps as a local run.

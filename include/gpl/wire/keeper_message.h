@@ -61,7 +61,10 @@ struct Start {
   Hint<3, ResourceLimits> limits = {};
   Since<3, Boxed<Isolation>> isolation = {};  ///< unset: it runs as the keeper's account
   /// The cluster can no longer be downgraded to a release that would ignore output in the journal.
+  /// Only the keepers of gpl 0.3.0 use it.
   Hint<4, bool> may_journal_output = {};
+  /// The cluster is at level 5, so small output may become a record (attempt::OutputRecord).
+  Hint<5, bool> may_record_output = {};
   friend bool operator==(const Start&, const Start&) = default;
 };
 /// The answer to NeedsFiles: they are in AttemptFolder::staged_path_of, or why they cannot be had.
@@ -205,6 +208,13 @@ struct Warn {
   std::string text;
   friend bool operator==(const Warn&, const Warn&) = default;
 };
+/// The peer has stored these attempts' records durably, so the journal no longer needs them.
+struct DropRecords {
+  static constexpr FeatureLevel added_in = 5;
+  std::vector<Fence> attempts;
+  bool erases = false;  ///< rewrite the journal now, without dropped and discarded output
+  friend bool operator==(const DropRecords&, const DropRecords&) = default;
+};
 
 }  // namespace to_keeper
 
@@ -237,6 +247,13 @@ struct FinalUsage {
   std::uint64_t max_resident_bytes = 0;  ///< of the largest process, including mapped files
   friend bool operator==(const FinalUsage&, const FinalUsage&) = default;
 };
+/// Output that is a record instead of files.
+struct RecordedOutput {
+  std::uint64_t out_bytes = 0;
+  std::uint64_t err_bytes = 0;
+  std::string packed;  ///< empty after DropRecords
+  friend bool operator==(const RecordedOutput&, const RecordedOutput&) = default;
+};
 /// Its exit is on disk (synced). Told of each attempt as it ends, and at a peer's connect of all
 /// that were not discarded.
 struct Ended {
@@ -244,8 +261,9 @@ struct Ended {
   TaskId task;
   EndedAttempt attempt;
   bool forgotten = false;     ///< as in Forget
-  bool left_nothing = false;  ///< no output and no file: it has no folder, and is told of no Grew
+  bool left_nothing = false;  ///< at most `record`: it has no folder, and is told of no Grew
   Hint<3, std::optional<FinalUsage>> usage = {};  ///< only in the first message about this end
+  Hint<5, std::optional<RecordedOutput>> record = {};
   friend bool operator==(const Ended&, const Ended&) = default;
 };
 /// The attempt runs (not said of a task that is over at once, if another follows); at a peer's
@@ -309,7 +327,7 @@ struct PeerToKeeperMessages
                    to_keeper::Signal, to_keeper::Input, to_keeper::Exec, to_keeper::ExecSignal,
                    to_keeper::ExecTaken, to_keeper::Discard, to_keeper::Retire, to_keeper::Staged,
                    to_keeper::TakeCopy, to_keeper::Limit, to_keeper::FindListener, to_keeper::Warn,
-                   to_keeper::ShutDown> {};
+                   to_keeper::ShutDown, to_keeper::DropRecords> {};
 using PeerToKeeper = OneOf<PeerToKeeperMessages>;
 struct KeeperToPeerMessages
     : Alternatives<KeeperHello, from_keeper::Grew, from_keeper::InputTaken, from_keeper::Ended,

@@ -88,6 +88,11 @@ struct FollowAttempt {
   bool attached = false;  ///< as in Follow
   /// The sender passes the output on to an attached client, so it counts as delivered.
   Hint<3, bool> delivers = {};
+  /// If the output is a record, AttemptOver has it, and Output may be left out.
+  Hint<5, bool> takes_record = {};
+  /// If set, the only response is AttemptOver, with the records that these ended attempts have.
+  Hint<5, std::vector<Fence>> batch = {};
+  static constexpr std::size_t max_batch = 128;
 };
 struct InputTaken {
   std::uint64_t offset = 0;  ///< all before it has been handed to the job
@@ -119,11 +124,19 @@ struct ExecEnded {
   Outcome outcome;
 };
 
+/// The whole output of an ended attempt that wrote little.
+struct AttemptRecord {
+  EndedAttempt ended;
+  std::string packed;         ///< an attempt::OutputRecord
+  bool made_nothing = false;  ///< it is known to have left no files
+};
+
 /// The attempt is over, and all of its output that is kept has been told. Without an outcome: it is
 /// not known here.
 struct AttemptOver {
   std::optional<Outcome> outcome;
   std::optional<Instant> started_at;
+  Hint<5, std::vector<AttemptRecord>> records = {};  ///< see FollowAttempt
 };
 
 }  // namespace gpl::wire

@@ -31,7 +31,6 @@ std::size_t count_roomy_attempts() {
 }  // namespace
 
 void Admission::queue(const wire::to_keeper::Start& start) {
-  if (*start.may_journal_output) deps_.ends.allow_journaled_output();
   const auto shared = std::make_shared<const wire::to_keeper::Start>(start);
   const AttemptId slot = *start.order.slot;
   const auto add = [&](TaskId task) {
@@ -155,6 +154,10 @@ void Admission::admit(Queued::node_type entry) {
   begun.confine(*start.limits, *start.isolation);
   // Earlier peers name only the submitter of a function. Unknown owners must not share a cache.
   if (start.submitter != Submitter{}) begun.use_cache_of(start.submitter);
+  if (*start.may_record_output)
+    begun.allow_record([&journal = deps_.beginning.journal] {
+      return journal.make_room_for_output(max_packed_record_bytes);
+    });
   begun.follow(entry.mapped().followed, 0, 0);
   begun.output().put(wire::OutputStream::err, start.remark, deps_.site.loop.now());
   if (!prepare(fence, start)) unprepared_[fence] = entry.mapped().start;

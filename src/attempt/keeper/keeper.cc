@@ -299,9 +299,10 @@ void Keeper::step_attempts() {
 }
 
 void Keeper::tell_growth() {
-  for (auto& [fence, watched] : watched_) {
-    KeptAttempt* run = find(fence);
-    if (run == nullptr) continue;
+  for (const auto& [fence, run] : attempts_) {
+    const auto found = watched_.find(fence);
+    if (found == watched_.end()) continue;
+    Watched& watched = found->second;
     const std::uint64_t out = run->output().bytes(wire::OutputStream::out);
     const std::uint64_t err = run->output().bytes(wire::OutputStream::err);
     if (out == watched.out_bytes && err == watched.err_bytes) continue;
@@ -439,6 +440,7 @@ void Keeper::obey(const wire::PeerToKeeper& message) {
                  [&](const to::Discard& said) {
                    if (ends_.discard_ended(said.attempt)) watched_.erase(said.attempt);
                  },
+                 [&](const to::DropRecords& said) { ends_.drop_records(said); },
                  [&](const to::Current& said) { held_.current(loop_.now(), said.at); },
                  [&](const to::OfferChanged& said) {
                    site_.offer = said.offer;
@@ -504,6 +506,7 @@ void Keeper::watch_output(const wire::to_keeper::Watch& watch) {
   if (const auto whole = ends_.output_of(fence)) {
     tell(*whole);
   } else if (KeptAttempt* run = find(fence)) {
+    if (!run->over() && run->output().held_since()) run->output().release(loop_.now());
     const Watched now{run->output().bytes(wire::OutputStream::out),
                       run->output().bytes(wire::OutputStream::err)};
     watched_[fence] = now;

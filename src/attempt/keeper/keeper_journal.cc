@@ -24,6 +24,8 @@ constexpr std::size_t number_bytes = 8;
 constexpr std::size_t most_journal_bytes = std::size_t{256} * 1024 * 1024;
 constexpr std::size_t least_size = std::size_t{256} * 1024;
 constexpr std::size_t exit_bytes = 4096;  // of an attempt, reserved: more than its words ever take
+/// Reached only while the peer cannot store records.
+constexpr std::size_t max_journaled_bytes = std::size_t{8} << 20U;
 constexpr std::ptrdiff_t most_marks = 1024;
 constexpr const char* journal_file = "exits";
 constexpr const char* draft_file = "exits.part";
@@ -33,6 +35,7 @@ enum Kind : char {
   ended_without = 'N',
   foreseen = 'F',
   with_output = 'O',
+  with_record = 'R',
   taken = 'A',
   gone = 'D',
   marked = 'M',
@@ -47,20 +50,45 @@ std::string payload_of(Kind kind, const Fence& attempt) {
   return payload;
 }
 
+std::string output_payload(const Fence& attempt, const std::string& output) {
+  return payload_of(Kind::with_output, attempt) + output;
+}
+
+std::size_t framed_size(const std::vector<std::string_view>& payloads) {
+  std::size_t bytes = 0;
+  for (const std::string_view payload : payloads) bytes += JournalFile::frame_bytes(payload);
+  return bytes;
+}
+
 std::string payload_of(const KeeperJournal::Exit& exit) {
-  std::string payload(1, exit.left_nothing ? Kind::ended_without : Kind::ended);
+  std::string payload;
+  if (exit.recorded) {
+    payload.push_back(Kind::with_record);
+    for (const std::uint64_t size : *exit.recorded) append_le(payload, size, number_bytes);
+  }
+  payload.push_back(exit.left_nothing ? Kind::ended_without : Kind::ended);
   append_le(payload, exit.job.value, number_bytes);
   append_le(payload, exit.task.value, number_bytes);
   return payload + wire::encode(exit.ended);
 }
 
 std::optional<KeeperJournal::Exit> exit_of(std::string_view payload) {
+  std::optional<StreamSizes> recorded;
+  if (payload.front() == Kind::with_record && payload.size() > 1 + 2 * number_bytes) {
+    recorded = StreamSizes{read_u64(payload, 1), read_u64(payload, 1 + number_bytes)};
+    payload.remove_prefix(1 + 2 * number_bytes);
+  }
   if (payload.size() <= 1 + 2 * number_bytes) return std::nullopt;
   auto exit = wire::decode<EndedAttempt>(payload.substr(1 + 2 * number_bytes));
   if (!exit.ok()) return std::nullopt;
   return KeeperJournal::Exit{JobId{read_u64(payload, 1)},
-                             TaskId{read_u64(payload, 1 + number_bytes)}, std::move(exit).value(),
-                             payload.front() == Kind::ended_without, false};
+                             TaskId{read_u64(payload, 1 + number_bytes)},
+                             std::move(exit).value(),
+                             payload.front() == Kind::ended_without,
+                             false,
+                             {},
+                             false,
+                             recorded};
 }
 
 struct Replayed {
@@ -79,11 +107,15 @@ void replay(std::string_view payload, Replayed& all) {
     return Fence{read_u64(payload, 1), AttemptId{read_u64(payload, 1 + number_bytes)},
                  TaskId{read_u64(payload, 1 + 2 * number_bytes)}};
   };
-  if (payload.front() == Kind::ended || payload.front() == Kind::ended_without) {
+  if (payload.front() == Kind::ended || payload.front() == Kind::ended_without ||
+      payload.front() == Kind::with_record) {
     if (auto exit = exit_of(payload)) {
       const Fence attempt = exit->ended.fence;
       content.discarded.erase(attempt);
-      if (auto output = all.outputs.extract(attempt)) exit->output = std::move(output.mapped());
+      if (auto output = all.outputs.extract(attempt))
+        exit->output = std::move(output.mapped());
+      else if (exit->recorded)  // it may have been foreseen
+        exit->output = std::move(content.exits[attempt].output);
       content.exits.insert_or_assign(attempt, std::move(*exit));
     }
   } else if (payload.front() == Kind::with_output && payload.size() > 1 + 3 * number_bytes) {
@@ -123,6 +155,19 @@ Replayed replay_all(std::string_view bytes, const std::string& boot) {
 
 }  // namespace
 
+Result<std::map<Fence, OutputRecord>> read_journaled_records(const std::string& attempts) {
+  const Result<std::string> bytes =
+      posix::read_file_at(AT_FDCWD, attempts + "/" + journal_file, most_journal_bytes);
+  if (!bytes.ok() && bytes.error().code != Code::not_found) return bytes.error();
+  const Replayed all = bytes.ok() ? replay_all(bytes.value(), "") : Replayed();
+  std::map<Fence, OutputRecord> records;
+  for (const auto& [fence, exit] : all.content.exits)
+    if (exit.recorded && !exit.output.empty())
+      if (auto record = OutputRecord::unpack(exit.output))
+        records.emplace(fence, *std::move(record));
+  return records;
+}
+
 KeeperJournal::KeeperJournal(int attempts) : attempts_(attempts), boot_(probe::boot_id()) {}
 
 Result<KeeperJournal> KeeperJournal::open(int attempts) {
@@ -149,11 +194,13 @@ void KeeperJournal::load(std::string_view bytes) {
   // The keeper before may have been killed before its last frames, or the name, were synced.
   stale_ = file_.end == 0 || !file_.descriptor.valid() ||
            !posix::sync_data(file_.descriptor.get()) || !posix::sync_file(attempts_);
+  // A record without its exit must not be taken for the output of a later exit.
+  if (!all.outputs.empty()) has_grown_ = true;
   if (file_.size % JournalFile::size_step == 0 &&
       bytes.find_first_not_of('\0', file_.end) == bytes.npos)
     return;
   // Not synced: until it is on disk the damage is to be seen there.
-  if (!std::exchange(marks_, {}).empty()) note(std::string(1, Kind::unmarked));
+  if (!std::exchange(marks_, {}).empty()) note({std::string(1, Kind::unmarked)});
   behind_ = true;
 }
 
@@ -170,7 +217,7 @@ Status KeeperJournal::reserve(std::size_t attempts) {
 }
 
 bool KeeperJournal::make_room_for_output(std::size_t bytes) {
-  if (stale_) return false;
+  if (stale_ || output_bytes_ >= max_journaled_bytes) return false;
   if (file_.has_room(bytes + reserved_)) return true;
   has_grown_ = true;
   return file_.make_room(bytes + reserved_).ok();
@@ -184,17 +231,26 @@ void KeeperJournal::keep_output(const Fence& attempt, const std::string& output)
 }
 
 void KeeperJournal::drop_output(const Fence& attempt) {
-  if (const auto output = outputs_.extract(attempt)) output_bytes_ -= output.mapped().size();
+  const auto output = outputs_.extract(attempt);
+  if (output.empty()) return;
+  output_bytes_ -= output.mapped().size();
+  has_dropped_output_ = true;
+}
+
+Status KeeperJournal::erase_dropped_output() {
+  return has_dropped_output_ || behind_ ? write_draft() : success();
 }
 
 Status KeeperJournal::commit(const std::vector<Exit>& exits, const std::vector<Fence>& marks) {
   std::vector<std::string> payloads;
   for (const Exit& exit : exits) {
-    keep_output(exit.ended.fence, exit.output);
-    if (!exit.output.empty())
-      payloads.push_back(payload_of(Kind::with_output, exit.ended.fence) + exit.output);
+    Kept& kept = kept_[exit.ended.fence];
+    if (!exit.output.empty() && !kept.is_foreseen) {
+      keep_output(exit.ended.fence, exit.output);
+      payloads.push_back(output_payload(exit.ended.fence, exit.output));
+    }
     payloads.push_back(payload_of(exit));
-    kept_.insert_or_assign(exit.ended.fence, Kept{payloads.back(), false});
+    kept = {payloads.back(), false};
   }
   for (Fence mark : marks) {
     TaskId& task = marks_[mark.placing()];
@@ -248,23 +304,29 @@ Status KeeperJournal::keep(const std::vector<Exit>& exits, const std::vector<Fen
 
 bool KeeperJournal::foresee(const Exit& exit) {
   // The sync of an earlier commit can take this frame to the disk before the attempt's output.
-  std::string payload = (exit.left_nothing ? "" : foreseen_prefix(boot_)) + payload_of(exit);
-  const std::size_t bytes = JournalFile::frame_bytes(payload) + reserved_;
+  std::string payload =
+      (exit.left_nothing || exit.recorded ? "" : foreseen_prefix(boot_)) + payload_of(exit);
+  const Fence& fence = exit.ended.fence;
+  const std::string output = exit.output.empty() ? "" : output_payload(fence, exit.output);
+  std::vector<std::string_view> payloads{payload};
+  if (!output.empty()) payloads.insert(payloads.begin(), output);
+  const std::size_t bytes = framed_size(payloads) + reserved_;
   if (!stale_ && !file_.has_room(bytes)) has_grown_ = file_.make_room(bytes).ok();
-  if (!note(payload)) return false;
-  kept_.insert_or_assign(exit.ended.fence, Kept{std::move(payload), false});  // if written anew
+  if (!note(payloads)) return false;
+  keep_output(fence, exit.output);
+  kept_.insert_or_assign(fence, Kept{std::move(payload), false, true});  // if written anew
   return true;
 }
 
 void KeeperJournal::acknowledged(const Fence& attempt) {
   const auto at = kept_.find(attempt);
   if (at == kept_.end() || std::exchange(at->second.acknowledged, true)) return;
-  note(payload_of(Kind::taken, attempt));
+  note({payload_of(Kind::taken, attempt)});
 }
 
 void KeeperJournal::discarded(const Fence& attempt) {
   drop_output(attempt);
-  if (kept_.erase(attempt) > 0) note(payload_of(Kind::gone, attempt));
+  if (kept_.erase(attempt) > 0) note({payload_of(Kind::gone, attempt)});
 }
 
 void KeeperJournal::tidy() {
@@ -275,14 +337,14 @@ void KeeperJournal::tidy() {
 }
 
 /// What need not be synced, nor said at all: it would only be said twice.
-bool KeeperJournal::note(std::string_view payload) {
-  const std::size_t bytes = JournalFile::frame_bytes(payload) + reserved_;
-  if (draft_ && !(draft_->make_room(bytes).ok() && draft_->append({payload}).ok())) draft_.reset();
+bool KeeperJournal::note(const std::vector<std::string_view>& payloads) {
+  const std::size_t bytes = framed_size(payloads) + reserved_;
+  if (draft_ && !(draft_->make_room(bytes).ok() && draft_->append(payloads).ok())) draft_.reset();
   if (stale_ || !file_.has_room(bytes)) {
     behind_ = behind_ || !draft_;
     return false;
   }
-  stale_ = !file_.append({payload}).ok();
+  stale_ = !file_.append(payloads).ok();
   return !stale_;
 }
 
@@ -292,8 +354,7 @@ Status KeeperJournal::write_draft() {
   append_le(bytes, checksum, number_bytes);
   for (const auto& [fence, kept] : kept_) {
     if (const auto output = outputs_.find(fence); output != outputs_.end())
-      checksum =
-          append_frame(bytes, payload_of(Kind::with_output, fence) + output->second, checksum);
+      checksum = append_frame(bytes, output_payload(fence, output->second), checksum);
     checksum = append_frame(bytes, kept.payload, checksum);
     if (kept.acknowledged) checksum = append_frame(bytes, payload_of(Kind::taken, fence), checksum);
   }
@@ -315,7 +376,7 @@ Status KeeperJournal::write_draft() {
   }
   draft_ = JournalFile{std::move(draft), checksum, end, bytes.size()};
   phase_ = Phase::drafted;
-  behind_ = false;
+  behind_ = has_dropped_output_ = false;
   return success();
 }
 

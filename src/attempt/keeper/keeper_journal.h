@@ -11,6 +11,7 @@
 
 #include "attempt/keeper/journal_file.h"
 #include "attempt/keeper/sync_process.h"
+#include "gpl/attempt/output_record.h"
 #include "gpl/core/attempt.h"
 #include "gpl/core/held_attempts.h"
 #include "gpl/core/id.h"
@@ -28,8 +29,10 @@ namespace gpl::attempt {
 ///     'N'  the same of one that has left nothing
 ///     'F'  a boot ID, a NUL and an 'E' payload: an exit whose output may not be synced yet. It
 ///          counts only during that boot
-///     'O'  epoch, attempt, task (8 bytes each) and the attempt's packed output (JournaledOutput),
-///          whose files may not be synced. It comes just before the exit
+///     'R'  the sizes of stdout and stderr (8 bytes each) and an 'E' or 'N' payload: an exit whose
+///          output is a record (level 5)
+///     'O'  epoch, attempt, task (8 bytes each) and the packed record of an 'R' that follows, until
+///          the peer has stored it. Before an 'E', it is from gpl 0.3.0 (journaled_output.h)
 ///     'A'  epoch, attempt, task (8 bytes each): the leader has taken the outcome
 ///     'D'  epoch, attempt, task: the attempt is discarded
 ///     'M'  epoch, attempt, task: the mark of a placing (HeldAttempts)
@@ -50,10 +53,11 @@ class KeeperJournal {
     JobId job;
     TaskId task;
     EndedAttempt ended;
-    bool left_nothing = false;  ///< no output and no file: it has no folder
+    bool left_nothing = false;  ///< at most a record: it needs no folder
     bool acknowledged = false;
-    std::string output = {};     ///< packed; empty if its files are synced
-    bool is_revocation = false;  ///< of a job that was assigned ahead; not stored
+    std::string output = {};                   ///< packed; empty if its files are synced
+    bool is_revocation = false;                ///< of a job that was assigned ahead; not stored
+    std::optional<StreamSizes> recorded = {};  ///< set if its output is a record
     friend bool operator==(const Exit&, const Exit&) = default;
   };
   struct Content {
@@ -75,8 +79,10 @@ class KeeperJournal {
   /// The packed output that is in the journal, and its total size.
   const std::map<Fence, std::string>& outputs() const { return outputs_; }
   std::size_t output_bytes() const { return output_bytes_; }
-  /// The attempt's files are durable, so the next rewrite leaves its output out.
+  /// The peer has stored the record, so the next rewrite leaves its output out.
   void drop_output(const Fence& attempt);
+  /// Starts a rewrite if the file still has dropped output. Requires that no sync is pending.
+  Status erase_dropped_output();
   /// Starts a commit, which is complete once no sync is pending. Requires that none is. After an
   /// error the next commit rewrites the file. No mark goes down.
   Status commit(const std::vector<Exit>& exits, const std::vector<Fence>& marks);
@@ -100,13 +106,14 @@ class KeeperJournal {
   struct Kept {
     std::string payload;
     bool acknowledged = false;
+    bool is_foreseen = false;  ///< its output is in the file already
   };
   enum class Phase { idle, appended, drafted, renamed };
 
   explicit KeeperJournal(int attempts);
   void load(std::string_view bytes);
   void keep_output(const Fence& attempt, const std::string& output);
-  bool note(std::string_view payload);
+  bool note(const std::vector<std::string_view>& payloads);
   Status write_draft();
   Status install_draft();
 
@@ -122,9 +129,10 @@ class KeeperJournal {
   Content content_;
   std::size_t reserved_ = 0;
   std::size_t tidied_at_ = 0;
-  bool has_grown_ = false;  ///< in place of a rewrite, which the next commit makes up for
-  bool behind_ = false;     ///< something was not noted, for want of room
-  bool stale_ = true;       ///< the file is out of date, and is rewritten before any append
+  bool has_dropped_output_ = true;  ///< in the file, possibly
+  bool has_grown_ = false;          ///< in place of a rewrite, which the next commit makes up for
+  bool behind_ = false;             ///< something was not noted, for want of room
+  bool stale_ = true;               ///< the file is out of date, and is rewritten before any append
 };
 
 }  // namespace gpl::attempt

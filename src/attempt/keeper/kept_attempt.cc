@@ -31,6 +31,8 @@ constexpr Duration silent_wait = seconds(10);
 /// drop the beginning, which the next attempt needs.
 constexpr Duration discard_input_after = seconds(3);
 constexpr Duration exec_grace = milliseconds(300);
+/// An attempt that ends this soon after its first byte needs no output files.
+constexpr Duration hold_output_for = milliseconds(10);
 constexpr Duration closing_again = milliseconds(50);
 
 }  // namespace
@@ -41,6 +43,20 @@ KeptAttempt::KeptAttempt(AttemptSite& site, AttemptOrder order, AttemptFolder fo
                  std::move(runner)),
       output_(std::move(output)) {
   if (is_service(this->order().description)) output_.rotate();
+}
+
+void KeptAttempt::allow_record(std::function<bool()> has_room) {
+  const JobDescription& job = order().description;
+  // A checkpoint's record of an interrupted save is synced with the output files.
+  if (job.checkpoint || is_service(job) || *job.spec.is_session) return;
+  has_room_for_record_ = std::move(has_room);
+  output_.hold();
+}
+
+const OutputRecord* KeptAttempt::final_record() const {
+  const std::optional<OutputRecord>& record = output_.record();
+  if (!record || record->pieces.empty()) return nullptr;
+  return output_.is_held() || has_room_for_record_() ? &*record : nullptr;
 }
 
 void KeptAttempt::follow(bool on, std::uint64_t out_bytes, std::uint64_t err_bytes) {
@@ -95,6 +111,7 @@ std::optional<Moment> KeptAttempt::wake_at(Moment now) const {
   if (runs_without_input()) add(discard_input_at_);
   if (closing()) add(now + closing_again);
   if (!over()) add(output_.wake_at());
+  if (!over() && output_.held_since()) add(*output_.held_since() + hold_output_for);
   for (const auto& [number, exec] : execs_) add(exec->wake_at(now));
   return wake;
 }
@@ -257,6 +274,9 @@ void KeptAttempt::tell_user(const std::string& message) {
 
 /// One that ends at once has its output read once, at its end.
 void KeptAttempt::carry_output(Moment now) {
+  if (const std::optional<Moment> since = output_.held_since();
+      since && !over() && !(closing() && execs_.empty()) && now - *since >= hold_output_for)
+    output_.release(now);
   output_.retry(now);
   for (const wire::OutputStream stream : KeptOutput::streams) {
     if (!running() || pid() == 0) break;
@@ -310,6 +330,7 @@ void KeptAttempt::carry_execs() {
 }
 
 bool KeptAttempt::take_rest(Moment now) {
+  if (output_.is_held() && !has_room_for_record_()) output_.release(now);
   if (!output_.finish(now, false)) {
     if (site().wants_last_room) site().wants_last_room();
     const bool give_up = ending() || *give_up_at_ <= now;
@@ -385,6 +406,10 @@ void KeptAttempt::record_unfinished_save() {
 
 std::string KeptAttempt::sole_error_output() {
   constexpr std::size_t max_error_bytes = 4096;
+  if (const std::optional<OutputRecord>& record = output_.record())
+    return record->sizes[0] == 0 && record->sizes[1] <= max_error_bytes
+               ? record->text_of(wire::OutputStream::err)
+               : "";
   if (output_.bytes(wire::OutputStream::out) > 0) return "";
   return posix::read_file_at(folder().descriptor(), "stderr", max_error_bytes).value_or("");
 }

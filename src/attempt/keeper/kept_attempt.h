@@ -2,6 +2,7 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -28,6 +29,10 @@ class KeptAttempt : public AttemptRun {
   KeptAttempt(AttemptSite& site, AttemptOrder order, AttemptFolder folder, KeptOutput output,
               std::string temp_folder, std::unique_ptr<Runner> runner);
 
+  /// Lets small output become a record. `has_room` says whether the journal can take one now.
+  void allow_record(std::function<bool()> has_room);
+  /// Returns the output of an attempt that is over, or null if there is none or it stays in files.
+  const OutputRecord* final_record() const;
   /// Ends it as lost, but with its whole grace period, so that its last save can be used.
   void give_up(std::string why);
   bool put_input(const wire::to_keeper::Input& input);
@@ -46,6 +51,7 @@ class KeptAttempt : public AttemptRun {
 
   std::optional<Moment> wake_at(Moment now) const override;
   KeptOutput& output() { return output_; }
+  /// Whether there is output in its files.
   bool has_written() const {
     return output_.bytes(KeptOutput::Stream::out) > 0 || output_.bytes(KeptOutput::Stream::err) > 0;
   }
@@ -79,6 +85,7 @@ class KeptAttempt : public AttemptRun {
 
   std::optional<WriteOrder> write_order_;
   KeptOutput output_;
+  std::function<bool()> has_room_for_record_;
   AttemptInput input_;
   posix::Fd session_notices_;  ///< the input of a `gpl dev` job, which shows it in its terminals
   /// Of stdout, stderr and stdin, as far as they were wanted once and are open.

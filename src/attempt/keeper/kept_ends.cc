@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "attempt/attempt_mounts.h"
+#include "attempt/keeper/journaled_output.h"
 #include "attempt/keeper/kept_ends.h"
 #include "attempt/keeper/recovered_files.h"
 #include "attempt/keeper/surviving_processes.h"
@@ -69,7 +71,11 @@ bool KeptEnds::step() {
   take_sync_result();
   sync_journal();
   if (!syncs_.is_busy()) start_batch();
-  journaled_.step();
+  if (!syncs_.is_busy() && std::exchange(must_erase_output_, false)) {
+    if (const Status erased = keeper_.beginning.journal.erase_dropped_output(); !erased.ok())
+      keeper_.tell(wire::from_keeper::KeeperNote{erased.error().message});
+    sync_journal();
+  }
   return awaits_mark && has_finished_batch_;
 }
 
@@ -88,7 +94,7 @@ Status KeptEnds::restore() {
   for (const auto& [fence, exit] : known.exits) {
     if (Status found = restore_ended(exit); !found.ok()) return found;
     // Its exit may have been written ahead of its output.
-    if (!exit.acknowledged && !exit.left_nothing && exit.output.empty() &&
+    if (!exit.acknowledged && !exit.left_nothing && !exit.recorded && exit.output.empty() &&
         !keeper_.beginning.restarted)
       unsynced.paths.push_back(AttemptFolder::name_of(fence));
   }
@@ -115,31 +121,26 @@ Status KeptEnds::restore_ended(const KeeperJournal::Exit& exit) {
   const Fence& fence = exit.ended.fence;
   Result<AttemptFolder> folder = keeper_.beginning.folders.open_existing(fence);
   if (!folder.ok() && folder.error().code != Code::not_found) return std::move(folder).error();
-  if (exit.left_nothing) {
-    kept_[fence] = {exit, 0, 0};
-    if (!folder.ok()) return success();
-    keeper_.removal.remove_temp_folder(folder.value().read_trace().temp_folder);
-    remove_folder(fence);
-    return success();
+  if (!folder.ok() && !exit.left_nothing) {
+    if (exit.acknowledged && !exit.recorded && exit.output.empty()) {
+      keeper_.beginning.journal.discarded(fence);
+      return success();
+    }
+    folder = keeper_.beginning.folders.make(fence);
   }
-  if (!folder.ok() && exit.acknowledged && exit.output.empty()) {
-    keeper_.beginning.journal.discarded(fence);
-    return success();
-  }
-  if (!folder.ok()) folder = keeper_.beginning.folders.make(fence);
-  Kept& kept = kept_[fence];
-  kept.exit = exit;
-  if (!exit.output.empty()) {
-    const auto sizes = journaled_.restore(fence, folder.ok() ? folder.value().descriptor() : -1,
-                                          std::exchange(kept.exit.output, {}));
-    kept.out_bytes = sizes[0];
-    kept.err_bytes = sizes[1];
-  } else if (folder.ok()) {
-    kept.out_bytes = folder.value().output_bytes("stdout");
-    kept.err_bytes = folder.value().output_bytes("stderr");
-  }
+  StreamSizes sizes{};
+  if (exit.recorded)
+    sizes = *exit.recorded;
+  else if (!exit.output.empty())
+    sizes = restore_journaled_files(folder.ok() ? folder.value().descriptor() : -1, exit.output);
+  else if (folder.ok() && !exit.left_nothing)
+    sizes = {folder.value().output_bytes("stdout"), folder.value().output_bytes("stderr")};
+  Kept& kept = kept_[fence] = {exit, sizes[0], sizes[1]};
+  std::string().swap(kept.exit.output);
   if (!folder.ok()) return success();
   keeper_.removal.remove_temp_folder(folder.value().read_trace().temp_folder);
+  kept.has_spare_folder = exit.left_nothing && exit.recorded && !exit.acknowledged;
+  if (exit.left_nothing && !kept.has_spare_folder) remove_folder(fence);
   return success();
 }
 
@@ -193,9 +194,16 @@ void KeptEnds::has_ended(JobId job, const Fence& fence, Outcome outcome, bool ot
     keep_ends_at_ = clocks.now + (is_ahead ? keep_slot_ends_within : keep_ends_within);
   if (!others_follow || ended_.size() >= (is_ahead ? most_slot_ends_together : most_ends_together))
     keep_ends_at_ = clocks.now;
-  if (others_follow && keeper_.beginning.journal.foresee(ended_.back()) &&
-      ended_.back().left_nothing)
+  // A record takes its room in the journal at once, because it may exist nowhere else.
+  const KeeperJournal::Exit& exit = ended_.back();
+  if ((others_follow || exit.recorded) && keeper_.beginning.journal.foresee(exit) &&
+      others_follow && exit.left_nothing && (find(fence) == nullptr || !find(fence)->has_written()))
     foreseen_.push_back(fence);
+}
+
+void KeptEnds::drop_records(const wire::to_keeper::DropRecords& request) {
+  for (const Fence& fence : request.attempts) keeper_.beginning.journal.drop_output(fence);
+  must_erase_output_ = must_erase_output_ || request.erases;
 }
 
 void KeptEnds::revoke_unknown(JobId job, const Fence& fence) {
@@ -214,17 +222,11 @@ void KeptEnds::start_batch() {
     keep_again_at_.reset();
     for (auto& [fence, exit] : std::exchange(unkept_, {})) batch_->exits.push_back(std::move(exit));
   }
-  std::size_t packed_bytes = 0;
-  for (KeeperJournal::Exit& exit : batch_->exits) {
+  for (const KeeperJournal::Exit& exit : batch_->exits) {
     const Fence& fence = exit.ended.fence;
-    KeptAttempt* run = find(fence);
-    exit.output.clear();
-    if (run != nullptr ? !run->has_written() : !inherited_.contains(fence)) continue;
-    // A checkpoint's record of an interrupted save is synced with the output files.
-    if (may_journal_output_ && !is_retry && run != nullptr && !run->order().description.checkpoint)
-      exit.output = journaled_.pack(run->output(), packed_bytes);
-    packed_bytes += exit.output.size();
-    if (exit.output.empty()) batch_->unsynced.push_back(AttemptFolder::name_of(fence));
+    const KeptAttempt* run = find(fence);
+    if (!exit.recorded && (run != nullptr ? run->has_written() : inherited_.contains(fence)))
+      batch_->unsynced.push_back(AttemptFolder::name_of(fence));
   }
   continue_batch();
 }
@@ -301,6 +303,13 @@ KeeperJournal::Exit KeptEnds::exit_of(JobId job, EndedAttempt ended) {
     const bool is_as_new = has_tree ? keeper_.copies.pass_on(keeper_.beginning.loop->now(), *run)
                                     : run->folder().has_untouched_work();
     exit.left_nothing = is_as_new && !run->has_written();
+    if (const OutputRecord* record = run->final_record()) {
+      exit.output = record->pack();
+      exit.recorded = record->sizes;
+      // An isolated interpreter keeps its mounts of the directory, so no other job may get that.
+      exit.left_nothing = is_as_new && !(run->order().description.spec.calls &&
+                                         run->mounts().isolation() != nullptr);
+    }
   } else {
     exit.left_nothing = !inherited_.contains(exit.ended.fence);  // it never had a folder
   }
@@ -314,10 +323,16 @@ void KeptEnds::settle(const KeeperJournal::Exit& exit) {
     kept.out_bytes = run->output().bytes(wire::OutputStream::out);
     kept.err_bytes = run->output().bytes(wire::OutputStream::err);
     kept.is_own = true;
-    if (exit.left_nothing)
-      emptied_.push_back(std::move(keeper_.attempts.at(fence)));
-    else
+    kept.has_spare_folder = exit.left_nothing && run->has_written();
+    if (!exit.left_nothing)
       keeper_.sync.add(fence);
+    else if (!kept.has_spare_folder)
+      emptied_.push_back(std::move(keeper_.attempts.at(fence)));
+  }
+  if (exit.recorded) {
+    kept.exit.recorded = exit.recorded;
+    kept.out_bytes = (*exit.recorded)[0];
+    kept.err_bytes = (*exit.recorded)[1];
   }
   if (const auto found = inherited_.find(fence); found != inherited_.end()) {
     const AttemptFolder& folder = found->second.folder;
@@ -382,11 +397,21 @@ void KeptEnds::remove_folder(const Fence& fence) {
     keeper_.removal.remove_tree(keeper_.beginning.folders.descriptor(), std::move(moved).value());
 }
 
+wire::from_keeper::Ended KeptEnds::message_of(const KeeperJournal::Exit& exit) const {
+  wire::from_keeper::Ended ended{exit.job, exit.task, exit.ended, exit.acknowledged,
+                                 exit.left_nothing};
+  if (!exit.recorded) return ended;
+  const std::map<Fence, std::string>& outputs = keeper_.beginning.journal.outputs();
+  const auto packed = outputs.find(exit.ended.fence);
+  *ended.record = wire::from_keeper::RecordedOutput{(*exit.recorded)[0], (*exit.recorded)[1],
+                                                    packed != outputs.end() ? packed->second : ""};
+  return ended;
+}
+
 void KeptEnds::tell_ended(const Fence& fence) {
   const Kept& kept = kept_.at(fence);
   const KeeperJournal::Exit& exit = kept.exit;
-  wire::from_keeper::Ended ended{exit.job, exit.task, exit.ended, exit.acknowledged,
-                                 exit.left_nothing};
+  wire::from_keeper::Ended ended = message_of(exit);
   if (const auto usage = usage_.extract(fence)) *ended.usage = usage.mapped();
   keeper_.tell(std::move(ended));
   if (exit.left_nothing) return;
@@ -445,8 +470,7 @@ void KeptEnds::tell_all() const {
   for (const auto& [fence, exit] : unkept_) tell_running(exit);
   for (const auto& [fence, kept] : kept_) {
     const KeeperJournal::Exit& exit = kept.exit;
-    keeper_.tell(wire::from_keeper::Ended{exit.job, exit.task, exit.ended, exit.acknowledged,
-                                          exit.left_nothing});
+    keeper_.tell(message_of(exit));
     // By which the peer knows that it need not be kept.
     if (!exit.left_nothing && kept.out_bytes + kept.err_bytes == 0)
       keeper_.tell(wire::from_keeper::Grew{fence, 0, 0, true});
@@ -457,6 +481,7 @@ void KeptEnds::acknowledged(const Fence& fence) {
   const auto kept = kept_.find(fence);
   if (kept == kept_.end() || std::exchange(kept->second.exit.acknowledged, true)) return;
   keeper_.beginning.journal.acknowledged(fence);
+  if (std::exchange(kept->second.has_spare_folder, false)) remove_folder(fence);
   keeper_.sync.remove(fence);
 }
 
@@ -464,7 +489,8 @@ bool KeptEnds::discard_ended(const Fence& fence) {
   const auto kept = kept_.extract(fence);
   if (kept.empty()) return false;
   keeper_.sync.remove(fence);
-  kept.mapped().exit.left_nothing ? keeper_.beginning.journal.discarded(fence) : discard(fence);
+  keeper_.beginning.journal.discarded(fence);
+  if (!kept.mapped().exit.left_nothing || kept.mapped().has_spare_folder) remove_folder(fence);
   return true;
 }
 

@@ -10,7 +10,6 @@
 
 #include "attempt/attempt_folders.h"
 #include "attempt/keeper/background_sync.h"
-#include "attempt/keeper/journaled_output.h"
 #include "attempt/keeper/keeper_journal.h"
 #include "attempt/keeper/private_copies.h"
 #include "attempt/keeper/sync_process.h"
@@ -48,16 +47,14 @@ class KeptEnds {
   explicit KeptEnds(Around keeper)
       : keeper_(std::move(keeper)),
         began_at_(keeper_.beginning.loop->now()),
-        syncs_(keeper_.site, keeper_.beginning.folders.descriptor()),
-        journaled_(keeper_.site, keeper_.beginning.folders.descriptor(),
-                   keeper_.beginning.journal) {}
+        syncs_(keeper_.site, keeper_.beginning.folders.descriptor()) {}
 
   /// What the keeper before has left.
   Status take_over();
   void has_ended(JobId job, const Fence& fence, Outcome outcome, bool others_follow);
   /// Records that a job which was assigned ahead, and never reached this keeper, will not start.
   void revoke_unknown(JobId job, const Fence& fence);
-  void allow_journaled_output() { may_journal_output_ = true; }
+  void drop_records(const wire::to_keeper::DropRecords& request);
   /// Writes and tells what is due. True: a task that waits for its mark is to be looked at again.
   bool step();
   /// After that has gone out: folders in which nothing was left become spare ones.
@@ -94,6 +91,8 @@ class KeptEnds {
     std::uint64_t out_bytes = 0;
     std::uint64_t err_bytes = 0;
     bool is_own = false;
+    /// It left only a record, but the peer may read the output files until it has heard of that.
+    bool has_spare_folder = false;
   };
   /// An attempt of an earlier keeper, while its guard may still be at it.
   struct Inherited {
@@ -127,6 +126,7 @@ class KeptEnds {
   void take_out(const Fence& fence);
   void take_folder_back(KeptAttempt& run);
   void remove_folder(const Fence& fence);
+  wire::from_keeper::Ended message_of(const KeeperJournal::Exit& exit) const;
   void tell_ended(const Fence& fence);
   void step_inherited();
   void remove_leftovers();
@@ -135,8 +135,7 @@ class KeptEnds {
   Around keeper_;
   Moment began_at_;
   SyncProcess syncs_;
-  JournaledOutput journaled_;
-  bool may_journal_output_ = false;
+  bool must_erase_output_ = false;
   bool is_syncing_journal_ = false;
   std::optional<Batch> batch_;
   bool has_finished_batch_ = false;  ///< in the last step

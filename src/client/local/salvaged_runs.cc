@@ -24,11 +24,26 @@
 namespace gpl::client {
 namespace {
 
+Status write_salvaged_file(const std::string& work, const std::string& path,
+                           const std::string& bytes) {
+  const std::string target = work + "/" + path;
+  const std::string parent = target.substr(0, target.rfind('/'));
+  if (Status made = posix::make_folders(parent, 0700); !made.ok()) return made;
+  const Result<posix::Fd> directory = posix::open_folder(parent);
+  if (!directory.ok()) return directory.error();
+  return posix::replace_file_at(directory.value().get(), target.substr(parent.size() + 1), bytes);
+}
+
 Status link_salvaged_files(const attempt::SalvagedJob& job, const attempt::AttemptFolder& run) {
   const Result<posix::Fd> work = posix::open_folder(run.work_path());
   if (!work.ok()) return work.error();
   std::map<std::string, RecordedFile> manifest;
   for (const auto& [path, file] : job.files) {
+    if (file.bytes) {
+      if (Status written = write_salvaged_file(run.work_path(), path, *file.bytes); !written.ok())
+        return written;
+      continue;
+    }
     if (file.content) manifest[path] = {file.entry.type, file.entry.size_bytes, *file.content};
     const Result<posix::Fd> source = posix::open_folder(file.directory);
     if (!source.ok() && source.error().code == Code::not_found && file.content) continue;

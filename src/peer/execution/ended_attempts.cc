@@ -327,6 +327,7 @@ void EndedAttempts::discard(const Fence& fence) {
   if (const LocalAttempt* attempt = deps_.attempts.find(fence))
     deps_.results.remove(attempt->job, fence);
   deps_.handover.forget(fence);
+  deps_.records.remove(fence);
   deps_.keeper.send(wire::to_keeper::Discard{fence});
   deps_.attempts.discarded(fence);
 }
@@ -334,6 +335,8 @@ void EndedAttempts::discard(const Fence& fence) {
 void EndedAttempts::discard_job(JobId job) {
   deps_.replicator.abandon(job, true);
   for (const Fence& fence : deps_.attempts.of(job)) discard(fence);
+  deps_.records.erase_removed();
+  deps_.mirrors.syncs().records().flush();
 }
 
 void EndedAttempts::delivered(JobId job) {

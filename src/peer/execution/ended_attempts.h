@@ -19,6 +19,7 @@
 #include "peer/execution/handover/handover.h"
 #include "peer/execution/keeper_link.h"
 #include "peer/execution/output/output_feed.h"
+#include "peer/execution/output/own_records.h"
 #include "peer/results/mirrors.h"
 #include "peer/results/replicator.h"
 #include "peer/results/result_store.h"
@@ -40,6 +41,7 @@ class EndedAttempts {
     KeeperLink& keeper;
     OutputWatch& watch;
     Mirrors& mirrors;
+    OwnRecords& records;
     Replicator& replicator;
     Handover& handover;
     /// The attempt's files are durable, or cannot be synced now, and its end may be reported.

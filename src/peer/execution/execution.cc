@@ -39,6 +39,7 @@ Execution::Execution(const LocalPeer& local, Cluster& cluster, Storage& storage,
       ports_(keeper_, [this](const Fence& attempt,
                              bool is_in_use) { assignments_.set_in_use(attempt, is_in_use); }),
       service_addresses_(local, cluster, storage.pool(), keeper_),
+      records_(local, storage.pool(), storage.attempts(), keeper_),
       mirrors_({.loop = local.loop,
                 .pool = storage.pool(),
                 .far = cluster.far(),
@@ -242,6 +243,7 @@ Execution::Execution(const LocalPeer& local, Cluster& cluster, Storage& storage,
            .keeper = keeper_,
            .watch = watch_,
            .mirrors = mirrors_,
+           .records = records_,
            .replicator = replicator_,
            .handover = handover_,
            .saved = [this](const Fence& attempt,
@@ -292,6 +294,7 @@ Execution::Execution(const LocalPeer& local, Cluster& cluster, Storage& storage,
                     .calls = calls_,
                     .ports = ports_,
                     .mirrors = mirrors_,
+                    .records = records_,
                     .lender = lender_,
                     .cards = cards_,
                     .preparation = preparation_,
@@ -327,6 +330,7 @@ Execution::Execution(const LocalPeer& local, Cluster& cluster, Storage& storage,
 
 void Execution::restore() {
   if (Status restored = mirrors_.restore(); !restored.ok()) local_.note(restored.error().message);
+  records_.restore();
   job_monitor_.store().restore();
   keeper_news_.await_clients();
 }

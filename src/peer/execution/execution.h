@@ -103,6 +103,7 @@ class Execution {
   KeeperCalls calls_;
   JobPorts ports_;
   ServiceAddresses service_addresses_;
+  OwnRecords records_;
   Mirrors mirrors_;
   OutputCopies output_copies_;
   FileCopies file_copies_;

@@ -27,9 +27,11 @@ void KeeperNews::take(wire::KeeperToPeer message) {
           },
           [this](const wire::from_keeper::ListenerFound& found) { deps_.ports.take(found); },
           [this](const wire::from_keeper::Listed& listed) {
+            for (const wire::from_keeper::Ended& ended : deps_.records.unlisted()) has_ended(ended);
             deps_.assignments.tell_worker().keeper_listed(life_of(deps_.keeper.hello()->instance),
                                                           listed.marks);
             deps_.attempts.take(listed);
+            deps_.records.keeper_listed();
             deps_.news.all_changed();
             deps_.ended.look();
           }},
@@ -42,10 +44,12 @@ void KeeperNews::has_ended(const wire::from_keeper::Ended& ended) {
   deps_.ports.attempt_ended(fence);
   deps_.monitor.take(ended);
   deps_.cards.attempt_ended(ended.attempt);
-  if (ended.left_nothing && !ended.forgotten && deps_.attempts.is_unheard_of(fence))
+  deps_.records.take(ended);
+  const bool left_something = !ended.left_nothing || ended.record->has_value();
+  if (!left_something && !ended.forgotten && deps_.attempts.is_unheard_of(fence))
     return deps_.assignments.tell_worker().ended(ended.attempt);
   deps_.attempts.take(ended);  // who waits for it is told before the leader is
-  if (!ended.forgotten) deps_.assignments.tell_worker().ended(ended.attempt, !ended.left_nothing);
+  if (!ended.forgotten) deps_.assignments.tell_worker().ended(ended.attempt, left_something);
   if (!ended.forgotten && std::holds_alternative<Lost>(ended.attempt.outcome) &&
       deps_.ended.has_last_save(fence))
     deps_.assignments.tell_worker().has_last_save(fence);

@@ -10,6 +10,7 @@
 #include "peer/execution/lender.h"
 #include "peer/execution/measurement/job_monitor.h"
 #include "peer/execution/output/output_feed.h"
+#include "peer/execution/output/own_records.h"
 #include "peer/execution/preparation/preparation.h"
 #include "peer/execution/services/job_ports.h"
 #include "peer/results/mirrors.h"
@@ -29,6 +30,7 @@ class KeeperNews {
     KeeperCalls& calls;
     JobPorts& ports;
     Mirrors& mirrors;
+    OwnRecords& records;
     Lender& lender;
     LiveCards& cards;
     Preparation& preparation;

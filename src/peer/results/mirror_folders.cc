@@ -60,6 +60,17 @@ Result<MirrorSubject> subject_in(const posix::Record& record, const Fence& fence
 
 }  // namespace
 
+std::shared_ptr<StoredRecord> accept_record(const MirrorSubject& subject,
+                                            wire::AttemptRecord received) {
+  const auto output = attempt::OutputRecord::unpack(received.packed);
+  if (!output || received.ended.fence != subject.fence ||
+      wire::encode(received.ended).size() > most_subject_bytes)
+    return nullptr;
+  return std::make_shared<StoredRecord>(StoredRecord{subject.job, std::move(received.ended),
+                                                     output->sizes, std::move(received.packed),
+                                                     subject.worker, subject.is_adopted});
+}
+
 std::string MirrorFolders::path_of(const Fence& fence) const {
   return AttemptFolder::path_of(path_, fence);
 }
@@ -122,6 +133,7 @@ Result<std::vector<MirrorFolders::Found>> MirrorFolders::list(
   const Result<std::vector<std::string>> names = posix::names_in(folder.value().get());
   if (!names.ok()) return names.error();
   for (const std::string& name : names.value()) {
+    if (name == records_directory) continue;
     Result<Found> found = look(name);
     if (found.ok()) {
       all.push_back(std::move(found).value());

@@ -2,6 +2,7 @@
 
 #include <array>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -12,6 +13,7 @@
 #include "gpl/core/id.h"
 #include "gpl/core/result.h"
 #include "gpl/wire/client_message.h"
+#include "peer/storage/stored_record.h"
 
 namespace gpl::peer {
 
@@ -29,10 +31,16 @@ struct MirrorSubject {
 struct FinishedMirror {
   MirrorSubject subject;
   wire::AttemptOver over;
-  std::vector<wire::Output> unwritten = {};  ///< the output that is not in its files yet
+  std::vector<wire::Output> unwritten = {};   ///< the output that is not in its files yet
+  std::shared_ptr<StoredRecord> record = {};  ///< if set, it is stored instead of files
 };
 
-/// The copies on disk. Each is a directory STATE/mirrors/EPOCH.NUMBER.TASK with these files:
+/// Validates a record from another peer. Returns null if it is malformed or of another attempt.
+std::shared_ptr<StoredRecord> accept_record(const MirrorSubject& subject,
+                                            wire::AttemptRecord received);
+
+/// The copies that are not records. Each is a directory STATE/mirrors/EPOCH.NUMBER.TASK with these
+/// files:
 ///
 ///   about                           a Record: the subject, the boot ID, and finally the length
 ///   stdout, stderr, skipped, times  as the keeper has them (attempt::KeptOutput)
@@ -47,6 +55,7 @@ class MirrorFolders {
   MirrorFolders(const std::string& state_folder, std::string boot_id)
       : path_(state_folder + "/mirrors"), boot_id_(std::move(boot_id)) {}
 
+  const std::string& path() const { return path_; }
   std::string path_of(const Fence& fence) const;
   /// Creates or reopens a copy. `list` deletes an incomplete one that is not `resumable`.
   Result<attempt::KeptOutput> open(const MirrorSubject& subject, std::uint64_t cap_bytes,

@@ -12,6 +12,11 @@ constexpr std::size_t max_copies_per_sync = 500;
 }  // namespace
 
 void MirrorSyncs::add(FinishedMirror copy, Duration max_delay, Done done) {
+  if (copy.record)
+    return records_.add(copy.record, max_delay,
+                        [sizes = copy.record->sizes, done = std::move(done)](const Status& status) {
+                          status.ok() ? done(sizes) : done(status.error());
+                        });
   const Fence attempt = copy.subject.fence;
   waiting_.insert_or_assign(attempt, std::pair(std::move(copy), std::move(done)));
   schedule(waiting_.size() >= max_copies_per_sync ? Duration{} : max_delay);
@@ -19,11 +24,16 @@ void MirrorSyncs::add(FinishedMirror copy, Duration max_delay, Done done) {
 
 void MirrorSyncs::hurry(const Fence& attempt) {
   if (waiting_.contains(attempt)) schedule({});
+  if (records_.is_waiting(attempt)) records_.flush();
 }
 
 void MirrorSyncs::remove(const Fence& attempt) {
   waiting_.erase(attempt);
-  if (is_writing(attempt)) return;
+  records_.remove(attempt);
+  if (!is_writing(attempt)) remove_directory(attempt);
+}
+
+void MirrorSyncs::remove_directory(const Fence& attempt) {
   if (const std::string name = folders_.move_away(attempt); !name.empty())
     pool_.submit([folders = folders_, name] { folders.remove(name); }, Pool::Length::lengthy);
 }

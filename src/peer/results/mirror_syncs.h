@@ -12,6 +12,7 @@
 #include "gpl/posix/loop.h"
 #include "peer/base/pool.h"
 #include "peer/results/mirror_folders.h"
+#include "peer/storage/record_segments.h"
 
 namespace gpl::peer {
 
@@ -29,9 +30,11 @@ class MirrorSyncs {
   void add(FinishedMirror copy, Duration max_delay, Done done);
   /// Starts the next batch without delay, if the copy is waiting for one.
   void hurry(const Fence& attempt);
-  /// Removes a copy's directory. If `is_writing`, this does nothing: `done` follows, and should
-  /// call it again. Otherwise `done` is dropped.
+  /// Removes a copy's record or directory. If `is_writing`, this does nothing: `done` follows, and
+  /// should call it again. Otherwise `done` is dropped.
   void remove(const Fence& attempt);
+  void remove_directory(const Fence& attempt);
+  RecordSegments& records() { return records_; }
   bool is_writing(const Fence& attempt) const { return writing_.contains(attempt); }
 
  private:
@@ -42,6 +45,7 @@ class MirrorSyncs {
   Pool& pool_;
   MirrorFolders folders_;
   std::uint64_t cap_bytes_;
+  RecordSegments records_{loop_, pool_, folders_.path()};
   std::map<Fence, std::pair<FinishedMirror, Done>> waiting_;
   std::set<Fence> writing_;
   std::optional<Moment> due_at_;

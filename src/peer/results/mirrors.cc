@@ -42,7 +42,7 @@ std::optional<PeerId> keeps_copy(const ClusterState& state, const JobRecord& job
   return std::nullopt;
 }
 
-void Mirrors::add(const MirrorSubject& subject) {
+void Mirrors::add(const MirrorSubject& subject, bool is_deferred) {
   if (reserved_.contains(subject.fence)) return;
   const auto [entry, added] = copies_.try_emplace(subject.fence);
   if (!added) return;
@@ -52,8 +52,60 @@ void Mirrors::add(const MirrorSubject& subject) {
   copy.followed = around_.is_attached(subject.job);
   copy.patience = first_patience;
   publish_attempt(subject);
+  if (is_deferred) copy.stage = Stage::deferred;
   // Not at once: a client may be about to follow it.
   touch(subject.fence);
+}
+
+void Mirrors::start_deferred(Copy& copy) {
+  if (copy.stage != Stage::deferred) return;
+  copy.stage = Stage::waits;
+  touch(copy.subject.fence);
+}
+
+void Mirrors::check_deferred(const Fence& fence) {
+  Copy* copy = find(fence);
+  if (copy == nullptr || copy->stage != Stage::deferred) return;
+  const PlacedTasks* placed = around_.state()->find_under_way(fence);
+  if (placed == nullptr || placed->begun) start_deferred(*copy);
+}
+
+/// Only a job's latest attempt can be deferred.
+void Mirrors::check_deferred(JobId job) {
+  for (const Fence& fence : around_.attempts.of(job, 1)) check_deferred(fence);
+}
+
+bool Mirrors::stores_records() const {
+  const ClusterState* state = around_.state();
+  return state != nullptr &&
+         state->feature_level() >= decltype(wire::AttemptOver::records)::added_in;
+}
+
+bool Mirrors::take_record(const Fence& attempt, const EndedAttempt& ended, std::string packed) {
+  Copy* copy = find(attempt);
+  if (copy == nullptr || !stores_records() || !is_under_way(attempt)) return false;
+  if (copy->record) return copy->record->ended.outcome == ended.outcome;
+  return !copy->syncing && copy->stage != Stage::complete &&
+         finish_with_record(*copy, {ended, std::move(packed), true}, true);
+}
+
+bool Mirrors::finish_with_record(Copy& copy, wire::AttemptRecord received, bool awaits_log) {
+  const bool made_nothing = received.made_nothing;
+  std::shared_ptr<StoredRecord> record = accept_record(copy.subject, std::move(received));
+  if (!record || record->sizes[0] < copy.bytes[0] || record->sizes[1] < copy.bytes[1]) return false;
+  give_up(copy);
+  copy.again.cancel();
+  copy.backlog.clear();
+  copy.doubtful.reset();
+  copy.may_have_gaps = false;
+  copy.made_nothing = made_nothing;
+  copy.bytes = record->sizes;
+  copy.over = wire::AttemptOver{record->ended.outcome, record->ended.started_at};
+  copy.record = std::move(record);
+  around_.attempts.take_record(copy.record, awaits_log);
+  tell_end(copy);
+  queue_sync(copy);
+  return true;
 }
 
 void Mirrors::publish_attempt(const MirrorSubject& subject) {
@@ -73,6 +125,12 @@ void Mirrors::take_found(MirrorFolders::Found found) {
   copy.patience = first_patience;
   copy.reported = true;  // unless it is under way: see look_all
   publish_attempt(copy.subject);
+  if (const auto record = syncs_.records().all().find(fence);
+      record != syncs_.records().all().end()) {
+    copy.record = record->second;
+    around_.attempts.take_record(copy.record, true);
+  }
+  copy.has_directory = !copy.record;
   if (copy.over) {
     copy.stage = Stage::complete;
     return tell_end(copy);
@@ -95,6 +153,7 @@ void Mirrors::await_intact(const Fence& attempt) {
   Copy* copy = find(attempt);
   if (copy == nullptr) return;
   copy->is_awaited = true;
+  start_deferred(*copy);
   if (copy->stage == Stage::broken) copy->stage = Stage::waits;
   syncs_.hurry(attempt);
   touch(attempt);
@@ -113,7 +172,8 @@ std::uint64_t Mirrors::lacking_bytes(const Fence& attempt, std::uint64_t bytes) 
 
 std::uint64_t Mirrors::stored_bytes(const Fence& attempt) const {
   const Copy& copy = copies_.at(attempt);
-  return copy.bytes[0] + copy.bytes[1];
+  constexpr std::uint64_t directory_bytes = std::uint64_t{20} * 1024;
+  return copy.record ? copy.record->frame_bytes : copy.bytes[0] + copy.bytes[1] + directory_bytes;
 }
 
 /// An ephemeral worker has reported the end of a live copy's attempt, and may be gone by now.
@@ -160,9 +220,10 @@ void Mirrors::discard(const Fence& attempt) {
   waiting_.erase(fence);
   incomplete_.erase(fence);
   around_.attempts.discarded(fence);
+  syncs_.records().remove(fence);
   if (const auto write = writing_.find(fence); write != writing_.end())
     write->second.was_discarded = true;
-  else
+  else if (copy.has_directory || !copy.record)
     syncs_.remove(fence);
   touch(fence);  // another copy may take its place
   changed.publish(copy.subject, Change::removed);
@@ -207,6 +268,9 @@ Mirrors::Mirrors(Around around, ClusterEvents& events) : Mirrors(std::move(aroun
 
 void Mirrors::applied(const Command& command, const Applied& result) {
   for (const AttemptId attempt : result.placed) placed(attempt);
+  for (const JobId job : result.ended) check_deferred(job);
+  if (result.reported) check_deferred(*result.reported);
+  if (const auto* start = std::get_if<command::Start>(&command)) check_deferred(start->attempt);
   if (const auto* report = std::get_if<command::Report>(&command))
     for (const TasksEnd& end : report->ends) {
       const Fence fence{report->placing.epoch, report->placing.attempt, end.tasks.first};
@@ -226,19 +290,28 @@ Status Mirrors::restore() {
   if (!found.ok()) return std::move(found).error();
   for (const std::string& name : leftovers)
     around_.pool.submit([kept = folders_, name] { kept.remove(name); }, Pool::Length::lengthy);
-  for (MirrorFolders::Found& each : found.value()) take_found(std::move(each));
-  return success();
+  Status restored = syncs_.records().restore();
+  for (const auto& [fence, record] : syncs_.records().all())
+    take_found({{fence, record->job, fence.task, record->worker, record->is_adopted},
+                record->sizes,
+                wire::AttemptOver{record->ended.outcome, record->ended.started_at}});
+  for (MirrorFolders::Found& each : found.value())
+    has(each.subject.fence) ? syncs_.remove_directory(each.subject.fence)
+                            : take_found(std::move(each));
+  return restored;
 }
 
 void Mirrors::placed(AttemptId id) {
   const ClusterState& state = *around_.state();
   const PlacedTasks* placed = state.find_placed(id);
+  if (placed != nullptr) check_deferred(placed->job);
   if (placed == nullptr || placed->peer == around_.self) return;
   const JobRecord& job = *state.find_job(placed->job);
   if (keeps_copy(state, job, placed->peer) != around_.self) return;
   const TaskId task = placed->tasks.front().first;
   add({placed->attempt_at(task), placed->job, task, placed->peer,
-       state.roster().is_ephemeral(placed->peer)});
+       state.roster().is_ephemeral(placed->peer)},
+      !placed->slot.is_default() && !placed->begun && stores_records());
 }
 
 void Mirrors::look_all() {
@@ -249,6 +322,7 @@ void Mirrors::look_all() {
   std::set<PeerId> gone_peers;
   for (auto& [fence, copy] : copies_) {
     if (is_yet_to_be_placed(state, fence)) continue;
+    check_deferred(fence);
     if (is_forgotten(state, copy.subject.job)) gone.push_back(fence);
     if (copy.subject.is_adopted && incomplete_.contains(fence))
       for (const StoredTasks& row : state.stored(copy.subject.job))
@@ -294,6 +368,7 @@ void Mirrors::peer_is_down(PeerId peer) {
   for (const Fence& fence : incomplete_) {
     Copy& copy = copies_.at(fence);
     if (copy.subject.worker != peer || is_yet_to_be_placed(state, fence)) continue;
+    start_deferred(copy);
     const bool will_come = copy.reported || is_under_way(fence) || has_told_its_end(state, copy);
     if (is_gone || !will_come) give_up(copy);
   }
@@ -389,7 +464,8 @@ void Mirrors::ask(Copy& copy) {
   copy.question = around_.far.ask(
       copy.subject.worker,
       wire::FollowAttempt{fence, copy.subject.job, copy.subject.task, copy.bytes[0], copy.bytes[1],
-                          copy.followed, copy.followed && around_.is_attached(copy.subject.job)},
+                          copy.followed, copy.followed && around_.is_attached(copy.subject.job),
+                          stores_records()},
       [this, fence](Result<wire::Answer> answer) { take(fence, std::move(answer)); });
 }
 
@@ -417,6 +493,10 @@ void Mirrors::take(const Fence& fence, Result<wire::Answer> answer) {
   end_question(*copy);
   if (!answer.ok()) return break_off(*copy, link_patience);
   if (auto* over = std::get_if<wire::AttemptOver>(&answer.value())) {
+    if (!over->records->empty()) {
+      if (!finish_with_record(*copy, std::move(over->records->front()), false)) refused(*copy);
+      return;
+    }
     copy->over = std::move(*over);
     copy->stage = Stage::told;
     return;
@@ -473,6 +553,7 @@ void Mirrors::Batch::put(Moment now) {
 /// Writes as much of the backlog as there is room for, on the pool.
 void Mirrors::put_away(Copy& copy) {
   writing_[copy.subject.fence] = {};
+  copy.has_directory = true;
   around_.pool.ask(
       ticket_,
       [batch = Batch{std::exchange(copy.output, {}), std::exchange(copy.backlog, {})},
@@ -497,8 +578,9 @@ void Mirrors::put_away(Copy& copy) {
 void Mirrors::written(const Fence& fence, Batch batch) {
   const Meanwhile meanwhile = writing_.extract(fence).mapped();
   if (meanwhile.was_touched) touch(fence);
-  if (meanwhile.was_discarded) return syncs_.remove(fence);
+  if (meanwhile.was_discarded) return syncs_.remove_directory(fence);
   Copy& copy = copies_.at(fence);
+  if (copy.record) return syncs_.remove_directory(fence);
   copy.backlog.insert(copy.backlog.begin(), std::make_move_iterator(batch.pieces.begin()),
                       std::make_move_iterator(batch.pieces.end()));
   if (batch.error) {
@@ -535,14 +617,19 @@ void Mirrors::tell_end(Copy& copy) {
   around_.attempts.take(wire::from_keeper::Grew{subject.fence, copy.bytes[0], copy.bytes[1], true});
   Outcome outcome = copy.over->outcome.value_or(
       Lost{"peer " + around_.name_of(subject.worker) + " has no record of the attempt's outcome"});
-  around_.attempts.take(wire::from_keeper::Ended{
-      subject.job, subject.task, {subject.fence, copy.over->started_at, std::move(outcome), {}}});
+  around_.attempts.take(
+      wire::from_keeper::Ended{subject.job,
+                               subject.task,
+                               {subject.fence, copy.over->started_at, std::move(outcome), {}},
+                               false,
+                               copy.made_nothing});
 }
 
 void Mirrors::queue_sync(Copy& copy) {
   copy.syncing = true;
   copy.output.reset();
-  syncs_.add({copy.subject, *copy.over}, copy.is_awaited ? Duration{} : copy_sync_delay,
+  syncs_.add({copy.subject, *copy.over, {}, copy.record},
+             copy.is_awaited ? Duration{} : copy_sync_delay,
              [this, subject = copy.subject](const Result<MirrorFolders::Sizes>& sizes) {
                synced(subject, sizes);
              });
@@ -565,6 +652,8 @@ void Mirrors::synced(const MirrorSubject& subject, const Result<MirrorFolders::S
     });
     return;
   }
+  if (copy->record && std::exchange(copy->has_directory, false) && !writing_.contains(fence))
+    syncs_.remove_directory(fence);
   copy->stage = Stage::complete;
   incomplete_.erase(fence);
   changed.publish(subject, Change::stored);

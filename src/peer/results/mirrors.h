@@ -36,7 +36,8 @@ std::optional<PeerId> keeps_copy(const ClusterState& state, const JobRecord& job
 /// rest of the peer sees them as LocalAttempts, and sends them the keeper's Follow and Watch
 /// messages.
 ///
-/// A live copy starts when its attempt is placed. It is readable while it grows, and resumes after
+/// A live copy starts when its attempt is placed, or, if that was assigned ahead, when it has
+/// started or has ended without `take_record`. It is readable while it grows, and resumes after
 /// a restart or a lost link. OutputCopies fetches the output of ended attempts, and adds it here
 /// when it is complete. Used on the loop's thread.
 class Mirrors {
@@ -94,6 +95,15 @@ class Mirrors {
   /// word, and of all that was there once it is gone, nothing more is waited for.
   void peer_is_down(PeerId peer);
 
+  /// Whether copies may be stored as records.
+  bool stores_records() const;
+  /// Makes `packed` the whole copy of an attempt that is in progress on another peer and has left
+  /// no files. It is empty if there was no output. Followers get it at once, and the outcome when
+  /// the log has it. `changed` follows when it is durable. Returns false if the record is
+  /// malformed, or if this peer has no live copy that can take it. The caller checks who the sender
+  /// is.
+  bool take_record(const Fence& attempt, const EndedAttempt& ended, std::string packed);
+
   /// Reserves an absent copy for a transfer by the caller, who writes to `folders` and `syncs`.
   void reserve(const Fence& attempt) { reserved_.insert(attempt); }
   /// Ends a reservation without a copy.
@@ -111,7 +121,7 @@ class Mirrors {
   bool is_intact(const Fence& attempt) const;
   /// Returns the disk space that is still needed for a copy of `bytes` of output.
   std::uint64_t lacking_bytes(const Fence& attempt, std::uint64_t bytes) const;
-  /// Requires a copy.
+  /// Estimates the disk space of a whole copy.
   std::uint64_t stored_bytes(const Fence& attempt) const;
   CopyState state_of(const Fence& attempt) const;
   /// Returns the copy with the next higher fence, or null. Fence{} starts at the oldest.
@@ -131,6 +141,7 @@ class Mirrors {
 
  private:
   enum class Stage {
+    deferred,  ///< assigned ahead: its record may arrive without a request
     waits,     ///< to be asked for
     asked,     ///< its worker tells
     broken,    ///< is asked for again after a while
@@ -150,6 +161,9 @@ class Mirrors {
     /// The sizes of files that may be damaged. They are served only if the worker cannot replace
     /// them, and then as a truncated copy.
     std::optional<MirrorFolders::Sizes> doubtful;
+    std::shared_ptr<StoredRecord> record;  ///< it replaces the files
+    bool has_directory = false;
+    bool made_nothing = false;
     bool followed = false;  ///< by an attached client: nothing may be dropped
     bool watched = false;
     bool is_awaited = false;     ///< by `await_intact`
@@ -177,7 +191,10 @@ class Mirrors {
 
   // Which there are.
   void applied(const Command& command, const Applied& result);
-  void add(const MirrorSubject& subject);
+  void add(const MirrorSubject& subject, bool is_deferred);
+  void start_deferred(Copy& copy);
+  void check_deferred(const Fence& fence);
+  void check_deferred(JobId job);
   void take_found(MirrorFolders::Found found);
   bool is_under_way(const Fence& fence) const;
   bool has_told_its_end(const ClusterState& state, const Copy& copy) const;
@@ -195,6 +212,7 @@ class Mirrors {
   void end_question(Copy& copy);
   void ask_waiting();
   void take(const Fence& fence, Result<wire::Answer> answer);
+  bool finish_with_record(Copy& copy, wire::AttemptRecord received, bool awaits_log);
   void refused(Copy& copy);
   void break_off(Copy& copy, Duration patience);
   void fail_adoption(Copy& copy);

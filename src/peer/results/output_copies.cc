@@ -36,6 +36,7 @@ struct OutputCopies::Transfer {
   std::vector<wire::Output> buffered = {};
   std::optional<attempt::KeptOutput> output = {};
   std::optional<wire::AttemptOver> over = {};
+  std::shared_ptr<StoredRecord> record = {};
   bool has_files = false;
   bool is_awaited = false;  ///< by an ephemeral worker
 };
@@ -54,6 +55,8 @@ OutputCopies::OutputCopies(Dependencies dependencies, ClusterEvents& events)
 OutputCopies::~OutputCopies() {
   for (const auto& [attempt, transfer] : transfers_)
     if (transfer->request) deps_.far.forget(*transfer->request);
+  for (const auto& [source, queue] : record_queues_)
+    if (queue.request) deps_.far.forget(*queue.request);
 }
 
 Holding OutputCopies::holding(const CopyItem& item, TaskId task) const {
@@ -111,7 +114,8 @@ OutputCopies::Transfer& OutputCopies::enqueue(const MirrorSubject& subject, Peer
   Transfer& transfer =
       *(transfers_[subject.fence] = std::make_unique<Transfer>(Transfer{subject, source}));
   deps_.mirrors.reserve(subject.fence);
-  queue_of(transfer).waiting.insert(subject.fence);
+  (deps_.mirrors.stores_records() ? record_queues_[source].waiting : queue_of(transfer).waiting)
+      .insert(subject.fence);
   schedule_step();
   return transfer;
 }
@@ -132,12 +136,50 @@ void OutputCopies::step() {
     if (found != transfers_.end() && write_buffered(*found->second) && found->second->over)
       sync(*found->second);
   }
+  for (auto& [source, queue] : record_queues_)
+    if (!queue.request && !queue.waiting.empty()) request_records(source, queue);
+  std::erase_if(record_queues_, [](const auto& queue) {
+    return !queue.second.request && queue.second.waiting.empty();
+  });
   for (auto& [worker, queue] : queues_)
     while (!queue.waiting.empty() && queue.load < max_output_requests * full_request_load)
       request(*transfers_.at(queue.waiting.extract(queue.waiting.begin()).value()));
   std::erase_if(queues_, [](const auto& queue) {
     return queue.second.load == 0 && queue.second.waiting.empty();
   });
+}
+
+void OutputCopies::request_records(PeerId source, RecordQueue& queue) {
+  const MirrorSubject& first = transfers_.at(*queue.waiting.begin())->subject;
+  wire::FollowAttempt asked{first.fence, first.job, first.task};
+  while (!queue.waiting.empty() && queue.requested.size() < wire::FollowAttempt::max_batch)
+    queue.requested.insert(queue.waiting.extract(queue.waiting.begin()));
+  if (!deps_.is_linked(source)) return receive_records(source, Error{Code::io, "unreachable"});
+  asked.batch->assign(queue.requested.begin(), queue.requested.end());
+  queue.request = deps_.far.ask(source, asked, [this, source](Result<wire::Answer> answer) {
+    receive_records(source, std::move(answer));
+  });
+}
+
+/// After any failure, the request for each single attempt finds the cause.
+void OutputCopies::receive_records(PeerId source, Result<wire::Answer> answer) {
+  RecordQueue& queue = record_queues_.at(source);
+  if (queue.request) deps_.far.forget(*std::exchange(queue.request, std::nullopt));
+  if (auto* over = answer.ok() ? std::get_if<wire::AttemptOver>(&answer.value()) : nullptr)
+    for (wire::AttemptRecord& received : *over->records) {
+      const Fence attempt = received.ended.fence;
+      if (!queue.requested.contains(attempt) || received.packed.empty()) continue;
+      Transfer& transfer = *transfers_.at(attempt);
+      transfer.record = accept_record(transfer.subject, std::move(received));
+      if (!transfer.record) continue;
+      transfer.over =
+          wire::AttemptOver{transfer.record->ended.outcome, transfer.record->ended.started_at};
+      queue.requested.erase(attempt);
+      sync(transfer);
+    }
+  for (const Fence& attempt : std::exchange(queue.requested, {}))
+    queue_of(*transfers_.at(attempt)).waiting.insert(attempt);
+  schedule_step();
 }
 
 void OutputCopies::request(Transfer& transfer) {
@@ -167,7 +209,7 @@ void OutputCopies::receive(const Fence& attempt, Result<wire::Answer> answer) {
   if (auto* output = std::get_if<wire::Output>(&answer.value())) {
     transfer.buffered.push_back(std::move(*output));
   } else if (auto* over = std::get_if<wire::AttemptOver>(&answer.value())) {
-    transfer.over = std::move(*over);
+    transfer.over = wire::AttemptOver{std::move(over->outcome), over->started_at};
     end_request(transfer);
   } else {
     return abandon(attempt, CopyFailure::refused);
@@ -212,16 +254,18 @@ bool OutputCopies::write_buffered(Transfer& transfer) {
 
 void OutputCopies::sync(Transfer& transfer) {
   // The state records output for the attempt, so the source has lost it.
-  if (!transfer.over->outcome || (!transfer.output && transfer.buffered.empty()))
+  if (!transfer.over->outcome ||
+      (!transfer.record && !transfer.output && transfer.buffered.empty()))
     return abandon(transfer.subject.fence, CopyFailure::refused);
   transfer.output.reset();
   transfer.has_files = true;
   // The copies of one hand-over share their syncs, which start when the last has arrived.
   const Queue& queue = queue_of(transfer);
-  const bool is_urgent = transfer.is_awaited && queue.load == 0 && queue.waiting.empty();
+  const bool is_urgent =
+      transfer.is_awaited && (transfer.record || (queue.load == 0 && queue.waiting.empty()));
   const Duration delay = transfers_.size() > 1 ? batch_sync_delay : single_sync_delay;
   deps_.mirrors.syncs().add(
-      {transfer.subject, *transfer.over, std::exchange(transfer.buffered, {})},
+      {transfer.subject, *transfer.over, std::exchange(transfer.buffered, {}), transfer.record},
       is_urgent ? Duration{} : delay,
       ticket_.guard([this, subject = transfer.subject](const Result<MirrorFolders::Sizes>& sizes) {
         synced(subject, sizes);
@@ -246,6 +290,10 @@ void OutputCopies::abandon(Fence attempt, std::optional<CopyFailure> failure) {
   const MirrorSubject& subject = transfer->subject;
   end_request(*transfer);
   queue_of(*transfer).waiting.erase(attempt);
+  if (const auto queue = record_queues_.find(transfer->source); queue != record_queues_.end()) {
+    queue->second.waiting.erase(attempt);
+    queue->second.requested.erase(attempt);
+  }
   received_.erase(attempt);
   if (transfer->has_files) deps_.mirrors.syncs().remove(attempt);
   deps_.mirrors.release(attempt);

@@ -8,6 +8,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "gpl/posix/loop.h"
 #include "peer/base/pool.h"
@@ -59,10 +60,19 @@ class OutputCopies : public CopyStore {
     std::size_t load = 0;  ///< of the open requests
   };
 
+  /// The transfers from one source that may be records. The others then move to their Queue.
+  struct RecordQueue {
+    std::set<Fence> waiting;
+    std::set<Fence> requested;
+    std::optional<FarSessions::Number> request;
+  };
+
   Transfer& enqueue(const MirrorSubject& subject, PeerId source);
   Queue& queue_of(const Transfer& transfer);
   void schedule_step();
   void step();
+  void request_records(PeerId source, RecordQueue& queue);
+  void receive_records(PeerId source, Result<wire::Answer> answer);
   void request(Transfer& transfer);
   void end_request(Transfer& transfer);
   void receive(const Fence& attempt, Result<wire::Answer> answer);
@@ -78,6 +88,7 @@ class OutputCopies : public CopyStore {
   Dependencies deps_;
   std::map<Fence, std::unique_ptr<Transfer>> transfers_;
   std::map<PeerId, Queue> queues_;
+  std::map<PeerId, RecordQueue> record_queues_;
   std::set<Fence> received_;  ///< since the last step
   bool is_step_due_ = false;
   Ticket ticket_;

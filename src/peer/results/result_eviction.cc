@@ -59,7 +59,6 @@ void ResultEviction::check(const std::function<Duration(JobId)>& age_of) {
 void ResultEviction::evict_output(const ClusterState& state) {
   constexpr std::size_t max_examined = 5000;
   constexpr std::size_t max_evicted = 500;
-  constexpr std::uint64_t directory_bytes = std::uint64_t{20} * 1024;
   Mirrors& mirrors = *deps_.mirrors;
   DiskSpace space = deps_.space();
   std::size_t evicted = 0;
@@ -77,7 +76,7 @@ void ResultEviction::evict_output(const ClusterState& state) {
         is_irreplaceable({output_kind(*job),
                           has_original(copy->worker, job->id, copy->fence, CopyKind::output)}))
       continue;
-    space.free_bytes += mirrors.stored_bytes(copy->fence) + directory_bytes;
+    space.free_bytes += mirrors.stored_bytes(copy->fence);
     mirrors.discard(last_examined_);
     ++evicted;
   }

@@ -64,6 +64,7 @@ void add_ended_attempts(const SalvageSources& sources, const ClusterState& state
         std::ranges::count(state.stored(job.id), fence.placing(), &StoredTasks::placing) == 0)
       continue;
     held.value_directory = directory;
+    held.value_record = local.record ? std::optional(*local.record) : std::nullopt;
     held.is_value_irreplaceable =
         is_irreplaceable({.kind = ItemKind::spawned_value,
                           .has_other_copy = handed_over.has(CopyKind::output, fence),
@@ -217,6 +218,14 @@ Result<std::map<TaskId, FileVersions>> newest_versions(const JobHoldings& held,
   if (!held.value_directory.empty()) {
     FileVersion answer{{held.value_directory, {}, {}}, {}, held.is_value_irreplaceable};
     answer.file.entry.path = "stdout";
+    if (held.value_record) {
+      const Result<attempt::OutputRecord> record = held.value_record->read();
+      if (!record.ok() && !answer.is_needed) return tasks;
+      if (!record.ok())
+        return Error{Code::io, "cannot read the value of " + name_of_job(held.job.id) + ": " +
+                                   record.error().message};
+      answer.file.bytes = record.value().text_of(wire::OutputStream::out);
+    }
     place_version(tasks[TaskId{}], attempt::spawned_answer_path, answer);
   }
   return tasks;

@@ -36,6 +36,7 @@ struct JobHoldings {
   std::vector<Attempt> attempts;
   std::vector<Checkpoint> checkpoints;
   std::string value_directory;  ///< has the standard output of what may be a spawned call
+  std::optional<StoredRecord> value_record;  ///< if set, it has that output instead
   bool is_value_irreplaceable = false;
 };
 

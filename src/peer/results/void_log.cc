@@ -89,6 +89,38 @@ std::map<JobId, Fence> spawned_attempts(const ClusterState& state) {
   return newest;
 }
 
+Status hold_record(const std::string& hold, JobId job, const attempt::OutputRecord& record) {
+  const std::string path = hold + "/" + std::to_string(job.value);
+  if (Status made = posix::make_folders(path, 0700); !made.ok()) return made;
+  const Result<posix::Fd> directory = posix::open_folder(path);
+  if (!directory.ok()) return directory.error();
+  return posix::replace_file_at(directory.value().get(), "stdout",
+                                record.text_of(wire::OutputStream::out));
+}
+
+/// Records move from the keeper's journal to segments, so they are read in that order.
+Status hold_recorded_values(const std::string& state_directory, const std::map<JobId, Fence>& calls,
+                            const std::string& hold) {
+  auto records = attempt::read_journaled_records(state_directory + "/attempts");
+  if (!records.ok()) return records.error();
+  Status status = success();
+  for (const auto& [job, fence] : calls)
+    if (status.ok() && records.value().contains(fence))
+      status = hold_record(hold, job, records.value().at(fence));
+  const auto hold_if_value = [&](const StoredRecord& stored) {
+    const auto call = calls.find(stored.job);
+    if (!status.ok() || call == calls.end() || call->second != stored.ended.fence) return;
+    const Result<attempt::OutputRecord> record = stored.read();
+    status = record.ok() ? hold_record(hold, stored.job, record.value()) : record.error();
+  };
+  for (const char* place : {"/attempts/", "/mirrors/"})
+    if (Status read =
+            scan_segments((state_directory + place).append(records_directory), hold_if_value);
+        !read.ok())
+      return read;
+  return status;
+}
+
 Status hold_spawned_value(const std::string& state_directory, JobId job, const Fence& fence,
                           int hold) {
   const std::string name = std::to_string(job.value) + "/stdout";
@@ -142,6 +174,7 @@ Status hold_logged_items(const std::string& state_directory, std::uint64_t epoch
   });
   const std::map<JobId, Fence> calls = spawned_attempts(state.value());
   for (const artifact::Pin& pin : pins) note(store.pin(pin, posix::Durability::none));
+  if (!calls.empty()) note(hold_recorded_values(state_directory, calls, path));
   for (const auto& [job, fence] : calls)
     note(hold_spawned_value(state_directory, job, fence, hold.value().get()));
   if (pins.size() + calls.size() > 0 && !posix::sync_file_system(hold.value().get()))

@@ -4,6 +4,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <tuple>
@@ -14,6 +15,7 @@
 #include "gpl/core/id.h"
 #include "gpl/core/result.h"
 #include "gpl/wire/keeper_message.h"
+#include "peer/storage/stored_record.h"
 
 namespace gpl::peer {
 
@@ -46,6 +48,8 @@ struct LocalAttempt {
   std::optional<Error> not_collected;  ///< why that failed the last time
   bool told = true;                    ///< by the keeper that is, or was last, connected
   std::uint64_t serial = 0;            ///< of this process: later ones came to be known later
+  std::shared_ptr<const StoredRecord> record = {};  ///< if set, it replaces the output files
+  bool awaits_log = false;  ///< `outcome` may not be durable on its worker, so no client gets it
 };
 
 struct AttemptTimes {
@@ -67,6 +71,8 @@ class LocalAttempts {
   void take(const wire::from_keeper::Grew& grew);
   void take(const wire::from_keeper::Ended& ended);
   void take(const wire::from_keeper::Listed& listed);
+  /// The whole output of an attempt, here or elsewhere. Its Ended follows.
+  void take_record(std::shared_ptr<const StoredRecord> record, bool awaits_log = false);
   /// It is gone: it will tell all anew.
   void keeper_lost();
 

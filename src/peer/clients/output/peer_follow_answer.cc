@@ -2,6 +2,7 @@
 #include <cstdint>
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "peer/clients/answers.h"
 #include "peer/execution/output/follower.h"
@@ -65,6 +66,38 @@ class FollowAttemptAnswer : public AnsweringWith<PeerFollowContext> {
   std::unique_ptr<Follower> follower_;
 };
 
+/// Sends the records of many attempts at once. The asker requests the others one by one, and so
+/// learns of any damage.
+class RecordsAnswer : public AnsweringWith<PeerFollowContext> {
+ public:
+  RecordsAnswer(ClientSession& session, OpenQuestion question, const PeerFollowContext& context,
+                std::vector<Fence> attempts)
+      : AnsweringWith(session, std::move(question), context), attempts_(std::move(attempts)) {}
+
+  void begin() override {
+    std::vector<StoredRecord> records;
+    for (const Fence& fence : attempts_)
+      if (const LocalAttempt* attempt = context().output_sources.attempts.find(fence);
+          attempt != nullptr && attempt->record && records.size() < wire::FollowAttempt::max_batch)
+        records.push_back(*attempt->record);
+    if (records.empty()) return answer(wire::AttemptOver{});
+    context().replicator.note_served();
+    context().output_sources.pool.ask(
+        ticket(),
+        [records = std::move(records)] {
+          wire::AttemptOver over;
+          for (const StoredRecord& record : records)
+            if (const Result<attempt::OutputRecord> output = record.read(); output.ok())
+              over.records->push_back({record.ended, output.value().pack()});
+          return over;
+        },
+        [this](wire::AttemptOver over) { answer(std::move(over)); });
+  }
+
+ private:
+  std::vector<Fence> attempts_;
+};
+
 }  // namespace
 
 void follow_stored_output(const PeerFollowContext& context, ClientSession& session,
@@ -74,7 +107,10 @@ void follow_stored_output(const PeerFollowContext& context, ClientSession& sessi
 
 void follow_attempt(const PeerFollowContext& context, ClientSession& session,
                     const OpenQuestion& question, wire::FollowAttempt& asked) {
-  session.work_on<FollowAttemptAnswer>(question, context, asked);
+  if (!asked.batch->empty())
+    session.work_on<RecordsAnswer>(question, context, std::move(*asked.batch));
+  else
+    session.work_on<FollowAttemptAnswer>(question, context, asked);
 }
 
 }  // namespace gpl::peer

@@ -55,6 +55,7 @@ Follower::Follower(const OutputSources& sources, const wire::FollowAttempt& requ
     : Follower(sources, as_follow(request), std::move(respond)) {
   scope_ = Scope::attempt;
   requested_ = request.attempt;
+  takes_record_ = *request.takes_record;
 }
 
 Follower::~Follower() {
@@ -175,6 +176,9 @@ bool Follower::send_output() {
 
 /// Sends as much as the window allows. Returns whether the attempt can be closed.
 bool Follower::send_attempt(const Fence& fence, OpenAttempt& open) {
+  if (const LocalAttempt* ended = takes_record_ ? sources_.attempts.find(fence) : nullptr;
+      ended != nullptr && ended->record && ended->collected && !ended->record->is_cold())
+    return true;  // the final response has the output
   const Status sent = open.stream.give(respond_);
   const LocalAttempt* attempt = sources_.attempts.find(fence);
   if (attempt == nullptr) {
@@ -242,7 +246,7 @@ void Follower::conclude_attempt() {
     if (attempt->missing != Missing::nothing)
       return refuse("this peer's copy of the job's output is incomplete");
     if (are_files_settled(*attempt, state != nullptr ? state->find_job(request_.job) : nullptr))
-      finish(wire::AttemptOver{attempt->outcome, attempt->started_at});
+      finish_attempt(*attempt);
     return;
   }
   // An unknown attempt may still be about to start.
@@ -251,6 +255,19 @@ void Follower::conclude_attempt() {
       (state != nullptr && state->outcome_of(request_.job, requested_.task).has_value());
   if (last_opened_ == requested_ || (sources_.attempts.complete() && has_task_ended))
     refuse("the job's output is no longer stored on this peer");
+}
+
+void Follower::finish_attempt(const LocalAttempt& attempt) {
+  wire::AttemptOver over{attempt.outcome, attempt.started_at};
+  if (takes_record_ && attempt.record) {
+    const Result<attempt::OutputRecord> record = attempt.record->read();
+    if (!record.ok()) return refuse("cannot read the job's output: " + record.error().message);
+    over.records->push_back({attempt.record->ended, record.value().pack(), attempt.made_nothing});
+  } else if (takes_record_ && attempt.outcome && attempt.out_bytes + attempt.err_bytes == 0) {
+    over.records->push_back(
+        {{attempt.fence, attempt.started_at, *attempt.outcome, {}}, "", attempt.made_nothing});
+  }
+  finish(std::move(over));
 }
 
 void Follower::conclude_single_job() {
@@ -275,6 +292,10 @@ void Follower::conclude_single_job() {
   } else if (job->has_ended()) {
     end = end_of(*state, job->id);
     task.outcome = state->outcome_of(job->id, only_task).value_or(end.outcome);
+    task.made_nothing = last != nullptr && last->made_nothing && last->outcome == task.outcome &&
+                        state->try_of(job->id, only_task) == 1 && !job->description->checkpoint &&
+                        job->checkpoints.empty() &&
+                        state->stored_files(job->id, TaskRange{only_task, only_task}).empty();
   } else {
     return;
   }

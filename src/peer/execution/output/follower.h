@@ -82,6 +82,7 @@ class Follower {
   bool awaits_more(const LocalAttempt& attempt, const OpenAttempt& open);
   bool awaits_worker(const LocalAttempt& attempt, bool is_running);
   void conclude_attempt();
+  void finish_attempt(const LocalAttempt& attempt);
   void conclude_single_job();
   void conclude_spread_job();
   std::string missing_output() const;
@@ -93,6 +94,7 @@ class Follower {
   Respond respond_;
   Scope scope_;
   bool is_for_peer_ = false;
+  bool takes_record_ = false;
   Fence requested_;  ///< with Scope::attempt
   std::map<std::tuple<TaskId, AttemptId, wire::OutputStream>, std::uint64_t> start_offsets_;
 

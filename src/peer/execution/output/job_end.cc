@@ -14,7 +14,8 @@ bool are_files_settled(const LocalAttempt& attempt, const JobRecord* job) {
 
 std::optional<Outcome> foreseen_end(const ClusterState& state, const JobRecord& job,
                                     const LocalAttempt* attempt) {
-  if (attempt == nullptr || !attempt->outcome || job.has_ended()) return std::nullopt;
+  if (attempt == nullptr || !attempt->outcome || attempt->awaits_log || job.has_ended())
+    return std::nullopt;
   if (!are_files_settled(*attempt, &job)) return std::nullopt;
   const JobDescription& description = *job.description;
   const PlacedTasks* placed = state.find_under_way(attempt->fence);

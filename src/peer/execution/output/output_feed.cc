@@ -144,12 +144,41 @@ void OutputFeed::grew(std::uint64_t out_bytes, std::uint64_t err_bytes, bool end
   ended_ = ended_ || ended;
 }
 
+void OutputFeed::use_record(const std::shared_ptr<const StoredRecord>& record) {
+  if (std::exchange(record_, record)) return;
+  for (const OutputStream which : attempt::KeptOutput::streams)
+    streams_[stream_index(which)] = {
+        given(which), record->sizes[stream_index(which)], 0, {}, {}, 0};
+}
+
+Result<std::optional<wire::Output>> OutputFeed::next_of_record(std::size_t max_bytes) {
+  if (!unpacked_) {
+    Result<attempt::OutputRecord> record = record_->read();
+    if (!record.ok()) return std::move(record).error();
+    unpacked_ = std::move(record).value();
+  }
+  attempt::StreamSizes ends{};
+  for (const attempt::RecordPiece& piece : unpacked_->pieces) {
+    std::uint64_t& position = streams_[stream_index(piece.stream)].position;
+    const std::uint64_t end = ends[stream_index(piece.stream)] += piece.data.size();
+    if (position >= end) continue;
+    wire::Output output{{at_.task, at_.attempt, piece.stream, position},
+                        piece.data.substr(piece.data.size() - (end - position), max_bytes),
+                        0,
+                        piece.written_at};
+    position += output.data.size();
+    return std::optional(std::move(output));
+  }
+  return std::optional<wire::Output>();
+}
+
 bool OutputFeed::has_more(const Stream& stream) const {
   return stream.ahead || stream.position < stream.size || (ended_ && stream.skipped > 0);
 }
 
 Result<std::optional<wire::Output>> OutputFeed::next(std::size_t max_bytes) {
   if (max_bytes == 0) return std::optional<wire::Output>();
+  if (record_) return next_of_record(max_bytes);
   for (const OutputStream which : attempt::KeptOutput::streams) {
     for (Stream& stream = streams_[stream_index(which)]; !stream.ahead && has_more(stream);) {
       Result<std::optional<wire::Output>> piece = read(which, max_bytes);
@@ -169,6 +198,10 @@ Result<std::optional<wire::Output>> OutputFeed::next(std::size_t max_bytes) {
 }
 
 std::function<void()> OutputFeed::cold_read() {
+  if (record_) {
+    if (unpacked_ || !record_->is_cold()) return {};
+    return [record = *record_] { (void)record.read(); };
+  }
   for (const OutputStream which : attempt::KeptOutput::streams) {
     const Stream& stream = streams_[stream_index(which)];
     if (stream.ahead || stream.position >= stream.size || !open(which).ok()) continue;
@@ -300,11 +333,14 @@ bool OutputFeed::drained() const {
 
 std::uint64_t first_wanted(const OutputSources& sources, const wire::Follow& asked,
                            const Fence& attempt, OutputStream stream, std::uint64_t had) {
-  struct stat file;
-  if (had > 0 || !asked.last_bytes ||
-      ::stat((sources.attempt_folder(attempt) + "/" + stream_file(stream)).c_str(), &file) != 0)
-    return had;
-  const auto size = static_cast<std::uint64_t>(file.st_size);
+  if (had > 0 || !asked.last_bytes) return had;
+  std::uint64_t size = 0;
+  if (const LocalAttempt* known = sources.attempts.find(attempt); known != nullptr && known->record)
+    size = known->record->sizes[stream_index(stream)];
+  else if (struct stat file{};
+           ::stat((sources.attempt_folder(attempt) + "/" + stream_file(stream)).c_str(), &file) ==
+           0)
+    size = static_cast<std::uint64_t>(file.st_size);
   return size - std::min(size, *asked.last_bytes);
 }
 
@@ -321,9 +357,11 @@ AttemptStream::AttemptStream(const OutputSources& sources, OutputWindow& window,
 AttemptStream::~AttemptStream() { sources_.watch.end(watching_); }
 
 Status AttemptStream::give(const std::function<void(wire::Answer)>& answer) {
-  if (const LocalAttempt* attempt = sources_.attempts.find(attempt_))
+  if (const LocalAttempt* attempt = sources_.attempts.find(attempt_)) {
+    if (attempt->record) feed_.use_record(attempt->record);
     feed_.grew(attempt->out_bytes, attempt->err_bytes,
                attempt->output_complete && attempt->outcome.has_value());
+  }
   while (window_.room() > 0 && !awaits_disk_) {
     // Some file systems never report cached data, so one read always follows the wait.
     if (std::function<void()> read =

@@ -107,7 +107,7 @@ class OutputWindow {
   std::uint64_t taken_of_first_ = 0;
 };
 
-/// One attempt's output for one follower, from its folder's files `stdout` and `stderr`. Reads on
+/// One attempt's output for one follower, from its record or its directory's files. Reads on
 /// the loop, a little at a time, so the caller first runs `cold_read` on another thread.
 ///
 /// What nobody follows may be given up by the keeper, also while this reads: see
@@ -120,6 +120,9 @@ class OutputFeed {
 
   /// The keeper's Grew. Older news than is known changes nothing.
   void grew(std::uint64_t out_bytes, std::uint64_t err_bytes, bool ended);
+
+  /// Continues from the record instead of the files, which may be gone.
+  void use_record(const std::shared_ptr<const StoredRecord>& record);
 
   /// The next piece, of at most `max_bytes` and piece_bytes, in the order of the writing; nothing
   /// while there is none. `data` is empty only where a stream ends in what was dropped.
@@ -149,6 +152,7 @@ class OutputFeed {
   Status open(wire::OutputStream which);
   Status check_folder() const;
   std::uint64_t given(wire::OutputStream which) const;
+  Result<std::optional<wire::Output>> next_of_record(std::size_t max_bytes);
   void find_turn();
   wire::Output cut(Stream& stream, std::uint64_t most);
 
@@ -161,6 +165,8 @@ class OutputFeed {
   std::deque<attempt::OutputMark> marks_;  ///< to come: the first one ends the present turn
   Instant written_at_;                     ///< of that turn
   posix::Fd folder_;
+  std::shared_ptr<const StoredRecord> record_;
+  std::optional<attempt::OutputRecord> unpacked_;
 };
 
 /// Where who asks so begins with a stream of an attempt, having it up to `had`.

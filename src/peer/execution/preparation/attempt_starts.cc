@@ -138,6 +138,8 @@ void AttemptStarts::start(PreparedAttempts starting, const Ready& ready) {
   const ClusterState* state = deps_.replicated.known_state();
   start.may_journal_output =
       state != nullptr && state->feature_level() >= decltype(start.may_journal_output)::added_in;
+  start.may_record_output =
+      state != nullptr && state->feature_level() >= decltype(start.may_record_output)::added_in;
   start.limits = deps_.limits;
   start.limits->memory_bytes = start.order.allocation.memory_bytes;
   if (starting.isolation) *start.isolation = std::move(*starting.isolation);
