@@ -763,6 +763,10 @@ takes record@5, batch...@5)
 	Level 4. Only for those who may cancel the job. Proposes requeue. Response: done, or
 	refused.
 
+*73 ask grant* (ended, packed, next)
+	Level 5. Peers only. A call has ended, and has left only the record _packed_. Neither is synced
+	yet. The response done allows _next_, the following call of its slot, to start.
+
 # PEER RESPONSES
 
 *0 hello* (oldest protocol, newest protocol, version, user@3, job level@5) _(+)_
@@ -1144,6 +1148,10 @@ tree@5, remark@5, has upper@5)
 	Level 5. The peer has stored these records durably. With _erases_, the keeper rewrites
 	its journal without dropped and discarded output.
 
+*22 grant* (attempt, is refused)
+	Level 5. The call may start when its turn comes. With _is refused_, it may not, and the keeper
+	syncs its pending outcomes at once.
+
 # MESSAGES FROM THE KEEPER
 
 *0 keeper hello* (oldest protocol, newest protocol, version, instance) _(+)_
@@ -1196,6 +1204,9 @@ tree@5, remark@5, has upper@5)
 	such socket, and _is foreign_ means that another program has the port. Otherwise _host_
 	and _port_ are the address to connect to. The result holds while _descriptor_, a path in
 	_/proc_, refers to the socket _inode_. _Is exposed_ is as in replica health.
+
+*12 ask grant* (ended, packed, next)
+	Level 5. The peer passes this request on to the home peer, and responds with grant.
 
 # LINK PROTOCOL
 
@@ -1523,6 +1534,10 @@ keeps@5, older was@5, older?@5)
 	request, time and payload. The payload is _sealed_ if that is set, and otherwise _calls_. It
 	consists of _head_, then _shared bytes_ from that offset of the preceding payload, then _tail_.
 
+*37 recall calls* (calls..., at)
+	Level 5. Queues the calls of at most 1,024 assignments again. Their home peer has not granted
+	them. An assignment that has ended, or holds its slot, is ignored.
+
 # FUNCTIONS
 
 These formats carry Python function calls. Numbers are 8 bytes, little-endian.
@@ -1807,7 +1822,7 @@ max failures?, has lines, priority, after..., held, allow pending, checkpoint?,
 submitted by@3, services...@3, notify@3, notifies@3, preemptible@3, assigns ahead@4,
 parent@4, gpu idle limit?@4,
 builds for@4, parent task@4,
-line use@5, continues@5)
+line use@5, continues@5, caller site@5)
 	_Tree_ is the ID of a committed tree, or "". On loss: wait, retry, fail,
 	restart@3. _Has
 	lines_ means that _.gpl/lines_ in the tree has one line for each task. See
@@ -1819,7 +1834,7 @@ line use@5, continues@5)
 	An administrator's job with a shared directory gets the owner and _submitted by_ of its
 	parent, if it arrives with the _submitted by_ @PEER and the parent is assigned to PEER.
 	_Line use_ is argument, file or chunk. _Continues_ is the array of which the job repeats
-	some tasks.
+	some tasks. _Caller site_ is none, home or remote, and the admitting peer sets it.
 
 *job spec* (command..., name, env..., stage..., staging, folder, outputs..., pass stdin,
 secrets..., time limit?, calls?, terminal?, data..., inputs...@3, umask?@3,
@@ -2394,8 +2409,9 @@ warnings..., architectures...@3)
 *probe problem* (source, exit?, message)
 
 *attempt order* (attempt, job, allocation, description, try number, slot@4, may decline@5,
-tools path@5)
-	The launch specification: everything needed to run the attempt.
+tools path@5, gate@5)
+	The launch specification: everything needed to run the attempt. _Gate_ is what a job in a
+	slot waits for: watermark, none or grant.
 
 *allocation* (cpus, memory, devices..., environment, unified bytes@4, is last resort@4,
 borrows cpus@4)

@@ -171,7 +171,7 @@ warning. A default of the project does not.
 	for 2 seconds or they have waited for 6, when they are held, when the machine stops taking
 	jobs or its worker is stopped, or when a job of another person or of a higher priority waits
 	for it. A worker that is out of reach can start them for 10 more seconds, even if they
-	were held or cancelled. A new priority does not reorder them.
+	were held or cancelled. A job whose priority changes also returns to the queue.
 
 	The option does not apply on ephemeral workers, to a job that has failed
 	before, or with *--array*, *--nodes*, *--checkpoint*, *--preemptible*, *--stdin*, *--tty*,

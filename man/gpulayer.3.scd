@@ -57,8 +57,10 @@ A remote function can make remote calls; see NESTED CALLS.
 	Future or an argument of 64 KiB or more, if another call makes it, or if there is no
 	cluster.
 
-	With _assign_ahead_=True, each call keeps its own job but may wait on a worker; see
-	*--assign-ahead* in *gpl-run*(1).
+	Calls that take up to 50 ms on average wait on a worker, and return to the queue if it
+	fails. Such a call can be listed as queued for about 200 ms after it has started. This does
+	not apply to spawned, nested or streamed calls, nor to those with _out_. _assign_ahead_=True
+	also covers longer calls, without that protection; see *--assign-ahead* in *gpl-run*(1).
 
 	With _stream_=True, the large arguments and the large result of a single call pass
 	between this program and the worker's memory, without being stored. Such a job cannot

@@ -59,7 +59,8 @@ TEST_CASE("every command keeps its number in the log") {
                                           "begin jobs",
                                           "free resources",
                                           "add gpu time",
-                                          "repeat submit"};
+                                          "repeat submit",
+                                          "recall calls"};
   REQUIRE(all.size() == names.size());
   for (std::size_t number = 0; number < all.size(); ++number)
     CHECK(name_of(all[number]) == names[number]);

@@ -113,6 +113,7 @@ std::vector<PermissionRow> permission_table(const JobRecord& record, const Fence
       {about_job<AskGangKey>(job), "P"},
       {about_job<FollowAttempt>(job), "P"},
       {AskKeptJobs{}, "P"},
+      {AskGrant{}, "PWV"},
       {about_job<HandOver>(job), ""},  // only for ephemeral workers
       {AskHealth{}, "AP"},
       {AskData{}, "AP"},

@@ -29,6 +29,14 @@ Cluster::Cluster(World& world, const Setup& setup)
       workers_.push_back(
           std::make_unique<SimWorker>(world, processes_, setup, *machines_[i], workers_.size()));
   }
+  for (const auto& worker : workers_)
+    worker->send = [this, from = worker->machine().endpoint()](
+                       PeerId peer, const std::function<void(SimWorker&)>& deliver) {
+      for (const auto& other : workers_)
+        if (other->peer() == peer)
+          network_.send(from, other->machine().endpoint(),
+                        [to = other.get(), deliver] { deliver(*to); });
+    };
   for (std::size_t i = 0; i < setup.clients; ++i)
     clients_.push_back(std::make_unique<SimClient>(
         world, network_, setup, i,

@@ -101,6 +101,10 @@ std::string_view name_of(Figure figure) {
       return "attempts run";
     case Figure::attempts_run_ahead:
       return "of them assigned ahead";
+    case Figure::grants:
+      return "grants";
+    case Figure::recalls:
+      return "recalls";
     case Figure::early_releases:
       return "early releases";
     case Figure::revocations:

@@ -61,6 +61,8 @@ enum class Figure : std::size_t {
   jobs_ended,
   attempts_run,
   attempts_run_ahead,
+  grants,
+  recalls,
   early_releases,
   revocations,
   copies_recorded,

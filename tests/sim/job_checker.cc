@@ -61,6 +61,7 @@ void JobChecker::applied(const Command& command, const Applied& result, const Cl
   }
   if (const auto* modify = std::get_if<command::Modify>(&command))
     descriptions_[modify->job].shape = state.find_job(modify->job)->description->shape;
+  if (std::holds_alternative<command::RecallCalls>(command)) world_.count(Figure::recalls);
   if (std::holds_alternative<command::Prune>(command)) pruned_ = true;
   if (std::holds_alternative<command::FreeResources>(command)) world_.count(Figure::early_releases);
   if (const auto* copied = std::get_if<command::Copied>(&command)) check_copy(*copied, state);

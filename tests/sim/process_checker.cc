@@ -26,6 +26,7 @@ void ProcessChecker::began(const ProcessKey& key, const AttemptOrder& order) {
   const JobId job = order.job;
   const TaskId task = key.fence.task;
   world_.count(Figure::attempts_run);
+  if (*order.description.caller_site != CallerSite::none) calls_.insert(key.fence);
   if (!order.slot.is_default()) world_.count(Figure::attempts_run_ahead);
   if (!begun_.insert(key.fence).second) return world_.violate(name_of(key) + " is started twice");
   ProcessKey& last = last_runs_[{job, task}];

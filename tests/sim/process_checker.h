@@ -56,6 +56,7 @@ class ProcessChecker {
   void signalled(PeerId peer);
   /// Whether a process that is ending, or excused, still has one of the devices.
   bool locked(PeerId peer, const Allocation& allocation) const;
+  bool is_call(const Fence& attempt) const { return calls_.contains(attempt); }
   /// The task's process of the latest assignment, or null if it never had one.
   const ProcessKey* last_run(JobId job, TaskId task) const;
   /// An overlap that there was and that is not in the state: the process that ran on, or its
@@ -92,6 +93,7 @@ class ProcessChecker {
   std::map<std::pair<JobId, TaskId>, ProcessKey> last_runs_;
   bool forbids_repeats_ = false;
   std::set<Fence> interrupted_;
+  std::set<Fence> calls_;
   std::map<ProcessKey, std::pair<Micros, Outcome>> ends_;
   std::vector<Overlap> overlaps_;
   std::set<PeerId> nobodies_;

@@ -17,9 +17,10 @@ bool is_of_earlier_gang(const ClusterState& state, const JobRecord& job, const F
   return !rows.empty() && attempt.placing() < rows.front().placing;
 }
 
-/// Returns what is wrong with the task's rows, or "". `last` is its last attempt that really ran.
+/// Returns what is wrong with the task's rows, or "".
 std::string find_fault(const ClusterState& state, const JobRecord& job, TaskId task,
-                       const ProcessKey* last) {
+                       const ProcessChecker& processes) {
+  const ProcessKey* last = processes.last_run(job.id, task);
   const std::vector<StoredTasks> rows = state.stored(job.id, TaskRange{task, task});
   if (rows.size() > 1) return "has several rows";
   // All replicas of a service end with the same outcome, including those that were lost.
@@ -43,7 +44,7 @@ std::string find_fault(const ClusterState& state, const JobRecord& job, TaskId t
   if (row.placing < last->fence.placing())
     return is_node && has_failed ? "" : "has a row for an earlier attempt";
   if (row.worker != last->peer) return "has a row that names another peer";
-  if (row.results != results_of(last->fence) &&
+  if (row.results != results_of(last->fence, processes.is_call(last->fence)) &&
       (row.results != TaskResults{} || (has_exited && !is_node)))
     return "has a row with other results than it left";
   return "";
@@ -51,9 +52,10 @@ std::string find_fault(const ClusterState& state, const JobRecord& job, TaskId t
 
 }  // namespace
 
-TaskResults results_of(const Fence& attempt) {
+TaskResults results_of(const Fence& attempt, bool is_call) {
   // Neighbours are often alike, so that rows merge.
   const std::uint64_t bits = Prng(attempt.attempt.value * 1024 + attempt.task.value / 2).next();
+  if (is_call) return {true, bits % 32 == 0};
   return {(bits & 1U) != 0, (bits & 2U) != 0, (bits & 6U) == 6U};
 }
 
@@ -70,7 +72,7 @@ void check_stored_tasks(World& world, const ProcessChecker& processes, const Clu
     for (TaskId task = ended.tasks.first; task <= ended.tasks.last; ++task.value)
       for (std::uint64_t node = 0; node < nodes; ++node) {
         const TaskId id = id_of_node(task, node);
-        const std::string fault = find_fault(state, job, id, processes.last_run(job.id, id));
+        const std::string fault = find_fault(state, job, id, processes);
         if (!fault.empty())
           return world.violate("task " + format_task_id(id) + " of job " +
                                std::to_string(job.id.value) + " " + fault);

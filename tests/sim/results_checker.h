@@ -9,7 +9,7 @@
 namespace gpl::sim {
 
 /// What a simulated attempt leaves on its worker if it starts.
-TaskResults results_of(const Fence& attempt);
+TaskResults results_of(const Fence& attempt, bool is_call = false);
 
 /// Checks the table of stored tasks against the processes that really ran. Every task that started
 /// has exactly one row, which names its last attempt and that attempt's peer. Only a later attempt

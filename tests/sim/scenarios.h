@@ -29,6 +29,7 @@ std::vector<Scenario> storage_scenarios();
 std::vector<Scenario> fair_share_scenarios();
 std::vector<Scenario> batch_scenarios();
 std::vector<Scenario> gpu_scenarios();
+std::vector<Scenario> call_scenarios();
 std::vector<Scenario> load_scenarios();
 std::vector<Scenario> loss_scenarios();
 std::vector<Scenario> two_peer_scenarios();

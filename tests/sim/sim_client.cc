@@ -110,6 +110,7 @@ Command SimClient::next_command() {
                : setup_.has_bursts() ? draw_job_of_burst()
                : setup_.submits > 0  ? draw_plain_job()
                                      : draw_job();
+  if (*submit.job.caller_site != CallerSite::none) submit.submitter.peer = home_of_burst_;
   submit.at = at;
   return submit;
 }
@@ -187,6 +188,13 @@ JobDescription SimClient::draw_job_of_burst() {
     burst_.assigns_ahead = burst_.on_loss != OnLoss::retry;
     burst_.lease = shortest_lease;
     burst_.retries = dice_.one_in(4) ? 1 : 0;
+    if (dice_.one_in(2)) {
+      left_in_burst_ += 30;
+      burst_.on_loss = OnLoss::wait;
+      burst_.assigns_ahead = false;
+      burst_.caller_site = CallerSite::home;
+      home_of_burst_ = PeerId{dice_.between(1, setup_.voters + setup_.spares + setup_.readers)};
+    }
   }
   --left_in_burst_;
   JobDescription job = burst_;

@@ -59,6 +59,7 @@ class SimClient {
   Endpoint endpoint_;
   Prng dice_;
   JobDescription burst_;
+  PeerId home_of_burst_;
   std::uint64_t left_in_burst_ = 0;
   std::vector<JobId> jobs_;      ///< its own, acknowledged
   std::vector<JobId> services_;  ///< those of `jobs_` that are services

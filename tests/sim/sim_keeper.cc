@@ -1,4 +1,6 @@
 #include "sim/sim_keeper.h"
+#include "gpl/core/call_grants.h"
+#include "sim/results_checker.h"
 
 #include <algorithm>
 #include <utility>
@@ -141,7 +143,7 @@ void SimKeeper::begin(const AttemptOrder& order) {
       being_kept_.contains(order.fence))
     return;
   world_.tell(name_, [&] { return "is to start " + name_of(order.fence); });
-  held_->add(order.fence, order.description, *order.slot);
+  held_->add(order.fence, order.description, *order.slot, *order.gate);
   Process process;
   process.order = order;
   process.forked_by = keepers_;
@@ -162,6 +164,11 @@ void SimKeeper::revoke(const Fence& fence) {
   if (processes_.contains(fence)) return end_waiting(fence);
   if (!kept_.contains(fence) && !being_kept_.contains(fence) && !begun_.contains(fence))
     keep(fence, Cancelled{});
+}
+
+void SimKeeper::grant(const Fence& fence) {
+  held_->grant(fence);
+  if (processes_.contains(fence) && !processes_.at(fence).begun) run_after(fence, 100);
 }
 
 void SimKeeper::current(Moment at) {
@@ -205,7 +212,8 @@ void SimKeeper::run(const Fence& fence) {
   if (const std::optional<End> end = end_of ? end_of(process.order) : std::nullopt)
     return end_after(fence, end->after, end->outcome);
   const bool is_short = setup_.has_bursts() && !dice_.one_in(50);
-  end_after(fence, is_short ? draw(dice_, millis(2), millis(400)) : run_time(dice_),
+  const Micros longest = millis(is_ahead_by_default(process.order.description) ? 40 : 400);
+  end_after(fence, is_short ? draw(dice_, millis(2), longest) : run_time(dice_),
             own_end(dice_, setup_.commands_run));
 }
 
@@ -259,10 +267,15 @@ void SimKeeper::process_gone(const Fence& fence, const Outcome& outcome) {
 
 /// On disk before it is told.
 void SimKeeper::keep(const Fence& fence, const Outcome& outcome) {
+  const std::optional<Fence> next = held_->successor_awaiting_grant(fence);
   const EndedAttempt ended = held_->ended(clocks(), fence, outcome);
+  // Only such a call has a record. Its sync is put off, and a killed keeper loses it here.
+  const bool asks =
+      next && std::holds_alternative<Exited>(ended.outcome) && !results_of(fence, true).has_files;
+  if (asks) told_.asks_grant(ended, *next);
   being_kept_.insert(fence);
   raise_marks();
-  world_.after(draw(dice_, keep_low, keep_high), life_, [this, ended] {
+  world_.after(asks ? millis(100) : draw(dice_, keep_low, keep_high), life_, [this, ended] {
     being_kept_.erase(ended.fence);
     begun_.erase(ended.fence);
     kept_[ended.fence] = ended;

@@ -29,6 +29,8 @@ class SimKeeper {
     std::function<void(const EndedAttempt&)> ended;
     std::function<void(const std::string& life, const std::vector<Fence>& marks)> listed;
     std::function<void(const Fence&, bool is_ready)> probed = [](const Fence&, bool) {};
+    std::function<void(const EndedAttempt&, const Fence& next)> asks_grant = [](const EndedAttempt&,
+                                                                                const Fence&) {};
   };
   /// `peer`: who it is now.
   SimKeeper(World& world, ProcessChecker& checker, const Setup& setup, const SimClock& clock,
@@ -46,6 +48,7 @@ class SimKeeper {
   void end(const Fence& fence);
   void end_waiting(const Fence& fence);
   void revoke(const Fence& fence);
+  void grant(const Fence& fence);
   void forget(const Fence& fence) { kept_.erase(fence); }
   void current(Moment at);
 

@@ -75,6 +75,10 @@ SimKeeper::Told SimWorker::keeper_told() {
               [this](const Fence& fence, bool is_ready) {
                 last_probes_[fence] = is_ready;
                 from_keeper([this, fence](Worker&) { take_probe(fence, last_probes_.at(fence)); });
+              },
+          .asks_grant =
+              [this](const EndedAttempt& ended, const Fence& next) {
+                from_keeper([this, ended, next](Worker&) { ask_grant(ended, next); });
               }};
 }
 
@@ -137,10 +141,11 @@ void SimWorker::joined() {
 
 void SimWorker::begin() {
   const std::uint64_t number = dice_.next();
-  own_.emplace(Peer{Worker({}, self(), number)});
+  own_.emplace(Peer{Worker({}, self(), number), CallGrants(self())});
   if (setup_.uses_real_scheduler() || (setup_.upgrades && !release_dice_.one_in(3)))
     installed_ = newest_feature_level;
   own_->level = installed_;
+  own_->grants.restored(now(), machine_.replica().state());
   if (ephemeral_) life_.emplace(self(), *ephemeral_, Clocks{now(), machine_.clock().wall()});
   own_->worker.offers(offer());
   if (setup_.samples_cards) sample_cards_later();
@@ -281,6 +286,15 @@ void SimWorker::applied(const peer::AppliedEntry& entry) {
   for (const Applied& result : entry.results)
     for (const JobId id : result.ended)
       if (const JobRecord* job = machine_.replica().state().find_job(id)) copy_results(*job);
+  for (const Applied& result : entry.results)
+    own_->grants.applied(now(), machine_.replica().state(), result, own_->worker.is_current(now()));
+  settle_later();
+  look_soon();
+}
+
+void SimWorker::restored() {
+  if (own_) own_->grants.restored(now(), machine_.replica().state());
+  settle_later();
   look_soon();
 }
 
@@ -337,6 +351,8 @@ void SimWorker::perform(WorkerOutput output) {
       prepare(std::move(order));
     }
   }
+  for (const Fence& fence : output.grant)
+    to_keeper([fence](SimKeeper& keeper) { keeper.grant(fence); });
   if (output.current) to_keeper([at = *output.current](SimKeeper& keeper) { keeper.current(at); });
   if (output.ask) machine_.consensus().ask(*output.ask);
   if (output.report.empty()) return;
@@ -348,6 +364,51 @@ void SimWorker::perform(WorkerOutput output) {
   propose(std::move(output.report), [this](const Result<Applied>& applied) {
     own_->worker.reported(now(), applied.ok() && !applied.value().refused);
     look_soon();
+  });
+}
+
+void SimWorker::in_process(std::function<void()> what) {
+  if (!machine_.up()) return;
+  machine_.process().sees([this, process = process_, what = std::move(what)] {
+    if (process == process_ && own_) what();
+  });
+}
+
+void SimWorker::ask_grant(const EndedAttempt& ended, const Fence& next) {
+  const ClusterState& state = machine_.replica().state();
+  const PlacedTasks* placed = state.find_under_way(next);
+  if (placed == nullptr) return;
+  const auto granted = [next](SimWorker& worker) {
+    worker.in_process(
+        [&worker, next] { worker.to_keeper([next](SimKeeper& keeper) { keeper.grant(next); }); });
+  };
+  send(state.find_job(placed->job)->submitter.peer, [=, from = self()](SimWorker& home) {
+    home.in_process([=, &home] {
+      if (!home.own_->grants.grant({home.now(), home.machine_.clock().wall()},
+                                   home.machine_.replica().state(), ended, next,
+                                   [] { return true; }))
+        return;
+      home.world_.count(Figure::grants);
+      home.send(from, granted);
+    });
+  });
+}
+
+void SimWorker::settle_later() {
+  if (!own_ || !own_->grants.is_waiting() || std::exchange(own_->settles, true)) return;
+  world_.after(millis(500), [this, process = process_] {
+    if (process != process_) return;
+    in_process([this] {
+      const auto again = [this](const Result<Applied>&) {
+        own_->settles = false;
+        settle_later();
+      };
+      std::vector<Command> commands =
+          own_->grants.settle({now(), machine_.clock().wall()}, machine_.replica().state(),
+                              [](const Fence&) { return true; });
+      if (commands.empty()) return again(Applied{});
+      propose(std::move(commands), again);
+    });
   });
 }
 
@@ -374,8 +435,9 @@ void SimWorker::set_in_use_later(const Fence& fence, bool is_in_use) {
 /// Results become durable in a moment, or on a stalled disk after the state has stopped being
 /// current. The wait begins again whenever the keeper or the peer restarts.
 void SimWorker::take_end(const EndedAttempt& ended) {
-  const TaskResults results =
-      setup_.upgrades && ended.started_at ? results_of(ended.fence) : TaskResults{};
+  const TaskResults results = setup_.upgrades && ended.started_at
+                                  ? results_of(ended.fence, checker_.is_call(ended.fence))
+                                  : TaskResults{};
   own_->worker.ended(ended, results != TaskResults{});
   if (results == TaskResults{}) return;
   const bool is_slow = setup_.has_slow_files && results_dice_.one_in(30);

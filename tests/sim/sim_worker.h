@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "gpl/core/call_grants.h"
 #include "gpl/core/ephemeral_life.h"
 #include "gpl/core/worker.h"
 #include "gpl/wire/link_message.h"
@@ -38,7 +39,7 @@ class SimWorker {
   // Events of the machine's process.
   void after_event();
   void applied(const peer::AppliedEntry& entry);
-  void restored() { look_soon(); }
+  void restored();
   void down();
   void renewed(Renewed grant);
   void leader_changed();
@@ -69,10 +70,15 @@ class SimWorker {
   /// Returns false if the peer is down. `done` is dropped with the process.
   bool propose(std::vector<Command> commands, peer::Proposals::Done done);
 
+  /// Carries a message over the network to the worker with this ID, if there is one.
+  std::function<void(PeerId, std::function<void(SimWorker&)>)> send;
+
  private:
   /// What lives as long as the machine's process.
   struct Peer {
     Worker worker;
+    CallGrants grants;
+    bool settles = false;
     std::set<Fence> preparing = {};     ///< their files are being brought
     std::set<Fence> with_traffic = {};  ///< replicas for which connections are simulated
     bool looks = false;
@@ -93,6 +99,10 @@ class SimWorker {
   void look();
   void perform(WorkerOutput output);
   void prepare(AttemptOrder order);
+  void ask_grant(const EndedAttempt& ended, const Fence& next);
+  void settle_later();
+  /// Runs it within the current process, unless that ends first.
+  void in_process(std::function<void()> what);
   void take_probe(const Fence& fence, bool is_ready);
   void set_in_use_later(const Fence& fence, bool is_in_use);
   void take_end(const EndedAttempt& ended);

@@ -165,6 +165,7 @@ inline std::vector<Command> sample_commands() {
       command::FreeResources{fence.placing(), seconds(3), at},
       command::AddGpuTime{peer, {{JobId{12}, {2000, 500}}}, at},
       command::RepeatSubmit{{3, 4}, "h", 7, "t", at},
+      command::RecallCalls{{fence.placing()}, at},
   };
 }
 

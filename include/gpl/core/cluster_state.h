@@ -400,6 +400,7 @@ struct Applied {
   /// The whole descriptions of jobs that it ended, of which the state keeps less.
   std::vector<std::pair<JobId, JobDescription>> abridged = {};
   std::optional<JobId> reported = {};  ///< the job of which a report ended tasks; not in the digest
+  std::vector<Fence> recalled = {};    ///< by RecallCalls; not in the digest
   friend bool operator==(const Applied&, const Applied&) = default;
 };
 

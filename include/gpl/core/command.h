@@ -415,6 +415,16 @@ struct RepeatSubmit {
   friend bool operator==(const RepeatSubmit&, const RepeatSubmit&) = default;
 };
 
+/// Queues calls again that their home peer has not granted and never will. One that has ended, or
+/// holds its slot by now, is left alone.
+struct RecallCalls {
+  static constexpr FeatureLevel added_in = 5;
+  static constexpr std::size_t max_calls = 1024;
+  std::vector<PlacingName> calls;
+  Instant at;
+  friend bool operator==(const RecallCalls&, const RecallCalls&) = default;
+};
+
 }  // namespace gpl::command
 
 namespace gpl {
@@ -429,16 +439,17 @@ inline constexpr AddedEnumerator<CopyKind> added<CopyKind::checkpoint> = {4, Cop
 
 /// In the order of their numbers in the log: append only.
 struct Commands
-    : Alternatives<
-          command::Submit, command::Place, command::PlaceGang, command::Start, command::Report,
-          command::Cancel, command::Hold, command::Release, command::PeerUp, command::PeerDown,
-          command::PeerForgotten, command::LeasesOver, command::Prune, command::SetFeatureLevel,
-          command::SetEpoch, command::Modify, command::Withdraw, command::Checkpoint,
-          command::GiveUpPeer, command::Copied, command::SetReadiness, command::ReplaceReplicas,
-          command::Wake, command::SetQuota, command::UsageTick, command::Preempt,
-          command::ChangeRoster, command::RecordAction, command::ChangePool, command::PlaceAhead,
-          command::SetGpuIdleness, command::SetHistoryLimits, command::Requeue, command::BeginJobs,
-          command::FreeResources, command::AddGpuTime, command::RepeatSubmit> {};
+    : Alternatives<command::Submit, command::Place, command::PlaceGang, command::Start,
+                   command::Report, command::Cancel, command::Hold, command::Release,
+                   command::PeerUp, command::PeerDown, command::PeerForgotten, command::LeasesOver,
+                   command::Prune, command::SetFeatureLevel, command::SetEpoch, command::Modify,
+                   command::Withdraw, command::Checkpoint, command::GiveUpPeer, command::Copied,
+                   command::SetReadiness, command::ReplaceReplicas, command::Wake,
+                   command::SetQuota, command::UsageTick, command::Preempt, command::ChangeRoster,
+                   command::RecordAction, command::ChangePool, command::PlaceAhead,
+                   command::SetGpuIdleness, command::SetHistoryLimits, command::Requeue,
+                   command::BeginJobs, command::FreeResources, command::AddGpuTime,
+                   command::RepeatSubmit, command::RecallCalls> {};
 using Command = OneOf<Commands>;
 
 /// "submit", "place gang", ...

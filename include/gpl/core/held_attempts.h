@@ -13,6 +13,13 @@
 
 namespace gpl {
 
+/// What a job in a slot waits for, besides the end of the one before it.
+enum class StartGate : std::uint8_t {
+  watermark = 0,
+  none = 1,   ///< its caller would not survive the loss of this machine
+  grant = 2,  ///< see HeldAttempts::grant
+};
+
 /// All that it takes to run an attempt. Its files are there.
 struct AttemptOrder {
   Fence fence;
@@ -24,6 +31,7 @@ struct AttemptOrder {
   /// The attempt is refused if its command could not start here, because other workers are left.
   Hint<5, bool> may_decline = {};
   Hint<5, std::string> tools_path = {};  ///< the directories that Requirement::tools adds to PATH
+  Since<5, StartGate> gate = {};         ///< requires `slot`
   friend bool operator==(const AttemptOrder&, const AttemptOrder&) = default;
 };
 
@@ -73,7 +81,13 @@ class HeldAttempts {
   void begins(const Fence& fence);
 
   /// The peer wants it run.
-  void add(const Fence& fence, const JobDescription& job, AttemptId slot = {});
+  void add(const Fence& fence, const JobDescription& job, AttemptId slot = {}, StartGate gate = {});
+  /// Opens StartGate::grant, also for an attempt that is added later.
+  void grant(const Fence& fence) { granted_.insert(fence); }
+  /// Drops the grant of an attempt that the cluster no longer wants.
+  void forget(const Fence& fence) { granted_.erase(fence); }
+  /// Returns the next job in its slot, if that waits for a grant. Call it before `ended`.
+  std::optional<Fence> successor_awaiting_grant(const Fence& fence) const;
   /// Takes back an `add` of an attempt that has not begun.
   void remove(const Fence& fence);
   /// It is an earlier keeper's, whose guard ends it.
@@ -109,6 +123,7 @@ class HeldAttempts {
     std::optional<Instant> started_at;
     AttemptId slot;  ///< if it was assigned ahead
     bool needs_mark = false;
+    bool needs_grant = false;
     bool begun = false;
     Ending ending = Ending::no;
     bool outlived = false;         ///< it was here when its lease was over
@@ -126,6 +141,7 @@ class HeldAttempts {
   PlacingName slot_of(const Fence& fence) const;
   bool holds_any_of(const PlacingName& placing) const;
   bool is_at_mark(const Fence& fence, const Held& held) const;
+  bool awaits_grant(const Fence& fence) const;
   Row row_of(const PlacingName& placing) const;
   std::optional<Moment> over_at(const Held& held) const;
   bool is_over(Moment now, const Held& held) const;
@@ -135,6 +151,7 @@ class HeldAttempts {
   std::optional<Moment> current_;
   std::map<Fence, Held> held_;
   std::map<PlacingName, Row> rows_;
+  std::set<Fence> granted_;
   std::map<PlacingName, std::set<Fence>> slots_;  ///< those that were assigned ahead; none is empty
 };
 

@@ -73,6 +73,13 @@ enum class LineUse : std::uint8_t {
   chunk = 2,     ///< --chunk: FIRST-LAST
 };
 
+/// Where the program is that waits for a function call. See call_grants.h.
+enum class CallerSite : std::uint8_t {
+  none = 0,    ///< not a call, or one that cannot wait on a worker
+  home = 1,    ///< on the machine of the job's home peer
+  remote = 2,  ///< on another machine
+};
+
 /// A folder of a job that outlives its attempts.
 struct CheckpointWish {
   static constexpr std::uint64_t most_tasks = 1000;  ///< the state has a row for each
@@ -139,9 +146,10 @@ struct JobDescription {  // NOLINT(clang-analyzer-optin.performance.Padding): in
   Since<4, std::optional<Duration>> gpu_idle_limit = {};
   /// Set in a job that builds the locked environment of this other job; never by a client.
   Since<4, JobId> builds_for = {};
-  Hint<4, TaskId> parent_task = {};  ///< the task of `parent` that made this function call
-  Since<5, LineUse> line_use = {};   ///< requires `has_lines`
-  Hint<5, JobId> continues = {};     ///< the array of which this job repeats some tasks
+  Hint<4, TaskId> parent_task = {};      ///< the task of `parent` that made this function call
+  Since<5, LineUse> line_use = {};       ///< requires `has_lines`
+  Hint<5, JobId> continues = {};         ///< the array of which this job repeats some tasks
+  Hint<5, CallerSite> caller_site = {};  ///< set by the peer that admits the job
   friend bool operator==(const JobDescription&, const JobDescription&) = default;
 };
 

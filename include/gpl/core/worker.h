@@ -104,6 +104,7 @@ struct WorkerOutput {
   std::vector<std::pair<Fence, JobId>> revoke;
   std::vector<Fence> forget;  ///< outcomes that the cluster has
   std::vector<TasksOrder> start;
+  std::vector<Fence> grant;  ///< HeldAttempts::grant, for calls that hold their slot in the log
   std::vector<std::pair<Fence, std::optional<Duration>>> limit;  ///< of time, where it may be new
   std::vector<Fence> save;  ///< they have ended, which is told once their checkpoints are `saved`
   std::optional<Moment> current;  ///< HeldAttempts::current
@@ -202,6 +203,7 @@ class Worker {
     bool left_something = false;
     bool fails_everywhere = false;
     bool has_last_save = false;
+    bool is_granted = false;
     TaskResults results;
     ReplicaWatch replica;
   };
@@ -214,6 +216,7 @@ class Worker {
   };
 
   void ask(Moment now);
+  bool awaits_recall(const WorkerView& view, const PlacedTasks& placed);
   bool awaits_signal(const WorkerView& view, Known& known);
   Outcome outcome_to_report(const ClusterState& state, const JobRecord& job,
                             const EndedAttempt& ended) const;
@@ -257,13 +260,14 @@ class Worker {
   bool leaving_ = false;
   bool is_shutting_down_ = false;
   bool is_urgent_ = false;  ///< a report of this look is
-  bool is_saving_ = false;  ///< in this look, an assigned attempt awaits `saved`
+  bool is_saving_ = false;  ///< in this look, the end of an assigned attempt is held back
   bool reporting_ = false;
   std::map<Fence, Known> known_;
   std::set<Fence> in_use_;
   std::uint64_t looks_ = 0;
   /// Placings from this one on were made when this life had begun: no other began them.
   std::optional<AttemptId> first_own_;
+  Moment recalls_due_;           ///< see `recall_grace`
   std::uint64_t joined_in_ = 0;  ///< epoch
 
   Moment asked_at_;

@@ -215,6 +215,13 @@ struct DropRecords {
   bool erases = false;  ///< rewrite the journal now, without dropped and discarded output
   friend bool operator==(const DropRecords&, const DropRecords&) = default;
 };
+/// HeldAttempts::grant.
+struct Grant {
+  static constexpr FeatureLevel added_in = 5;
+  Fence attempt;
+  bool is_refused = false;  ///< it needs its slot in the log, so earlier outcomes are synced now
+  friend bool operator==(const Grant&, const Grant&) = default;
+};
 
 }  // namespace to_keeper
 
@@ -321,19 +328,29 @@ struct ListenerFound {
 
 }  // namespace from_keeper
 
+/// A call has ended with only a record, which is not synced yet, and `next` waits behind it. The
+/// keeper sends this to its peer, which sends it to the calls' home peer. Done is the grant.
+struct AskGrant {
+  static constexpr FeatureLevel added_in = 5;
+  EndedAttempt ended;
+  std::string packed;
+  Fence next;
+  friend bool operator==(const AskGrant&, const AskGrant&) = default;
+};
+
 struct PeerToKeeperMessages
     : Alternatives<KeeperHello, to_keeper::Start, to_keeper::End, to_keeper::Forget,
                    to_keeper::Current, to_keeper::OfferChanged, to_keeper::Watch, to_keeper::Follow,
                    to_keeper::Signal, to_keeper::Input, to_keeper::Exec, to_keeper::ExecSignal,
                    to_keeper::ExecTaken, to_keeper::Discard, to_keeper::Retire, to_keeper::Staged,
                    to_keeper::TakeCopy, to_keeper::Limit, to_keeper::FindListener, to_keeper::Warn,
-                   to_keeper::ShutDown, to_keeper::DropRecords> {};
+                   to_keeper::ShutDown, to_keeper::DropRecords, to_keeper::Grant> {};
 using PeerToKeeper = OneOf<PeerToKeeperMessages>;
 struct KeeperToPeerMessages
     : Alternatives<KeeperHello, from_keeper::Grew, from_keeper::InputTaken, from_keeper::Ended,
                    from_keeper::Running, from_keeper::ExecGrew, from_keeper::ExecEnded,
                    from_keeper::KeeperNote, from_keeper::Listed, from_keeper::NeedsFiles,
-                   from_keeper::Probed, from_keeper::ListenerFound> {};
+                   from_keeper::Probed, from_keeper::ListenerFound, AskGrant> {};
 using KeeperToPeer = OneOf<KeeperToPeerMessages>;
 
 }  // namespace gpl::wire

@@ -37,7 +37,8 @@ void Admission::queue(const wire::to_keeper::Start& start) {
     const Fence fence{start.order.fence.epoch, start.order.fence.attempt, task};
     if (find(fence) != nullptr || deps_.ends.has(fence) || is_queued(fence)) return;
     (slot == AttemptId{} ? queued_ : in_slots_).emplace(fence, QueuedTask{shared, start.followed});
-    if (slot != AttemptId{}) deps_.held.add(fence, start.order.description, slot);
+    if (slot != AttemptId{})
+      deps_.held.add(fence, start.order.description, slot, *start.order.gate);
   };
   add(start.order.fence.task);
   for (const TaskId task : start.others) add(task);

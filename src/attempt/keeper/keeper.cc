@@ -436,8 +436,17 @@ void Keeper::obey(const wire::PeerToKeeper& message) {
                  [&](const to::Input& said) { put_input(said); },
                  [&](const to::Exec& said) { start_exec(said); },
                  [&](const to::ExecSignal& said) { signal_exec(said); },
-                 [&](const to::Forget& said) { ends_.acknowledged(said.attempt); },
+                 [&](const to::Grant& said) {
+                   if (said.is_refused) return ends_.hurry();
+                   held_.grant(said.attempt);
+                   if (KeptAttempt* run = find(said.attempt)) run->try_now();
+                 },
+                 [&](const to::Forget& said) {
+                   held_.forget(said.attempt);
+                   ends_.acknowledged(said.attempt);
+                 },
                  [&](const to::Discard& said) {
+                   held_.forget(said.attempt);
                    if (ends_.discard_ended(said.attempt)) watched_.erase(said.attempt);
                  },
                  [&](const to::DropRecords& said) { ends_.drop_records(said); },

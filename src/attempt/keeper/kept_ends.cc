@@ -23,7 +23,7 @@ constexpr Duration keep_ends_within = milliseconds(20);
 constexpr std::size_t most_ends_together = 64;
 /// In a slot, each sync is followed by that of a report and of the next assignment.
 constexpr Duration keep_slot_ends_within = milliseconds(100);
-constexpr std::size_t most_slot_ends_together = 24;
+constexpr std::size_t most_slot_ends_together = 48;
 
 // A guard without its keeper has killed long before; what is left then the kernel does not let go.
 constexpr Duration inherited_patience = seconds(30);
@@ -187,6 +187,7 @@ void KeptEnds::has_ended(JobId job, const Fence& fence, Outcome outcome, bool ot
   if (const KeptAttempt* run = find(fence))
     if (const auto usage = run->final_usage()) usage_[fence] = *usage;
   const bool is_ahead = keeper_.held.is_assigned_ahead(fence);
+  const std::optional<Fence> gated = keeper_.held.successor_awaiting_grant(fence);
   ended_.push_back(exit_of(job, keeper_.held.ended(clocks, fence, std::move(outcome))));
   ended_.back().is_revocation =
       is_ahead && std::holds_alternative<Cancelled>(ended_.back().ended.outcome);
@@ -199,6 +200,13 @@ void KeptEnds::has_ended(JobId job, const Fence& fence, Outcome outcome, bool ot
   if ((others_follow || exit.recorded) && keeper_.beginning.journal.foresee(exit) &&
       others_follow && exit.left_nothing && (find(fence) == nullptr || !find(fence)->has_written()))
     foreseen_.push_back(fence);
+  if (!gated) return;
+  if (!exit.left_nothing || !exit.recorded) return hurry();
+  keeper_.tell(wire::AskGrant{exit.ended, exit.output, *gated});
+}
+
+void KeptEnds::hurry() {
+  if (keep_ends_at_) keep_ends_at_ = clocks_now().now;
 }
 
 void KeptEnds::drop_records(const wire::to_keeper::DropRecords& request) {

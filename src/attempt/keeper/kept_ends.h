@@ -52,6 +52,8 @@ class KeptEnds {
   /// What the keeper before has left.
   Status take_over();
   void has_ended(JobId job, const Fence& fence, Outcome outcome, bool others_follow);
+  /// Syncs the outcomes that wait for their batch.
+  void hurry();
   /// Records that a job which was assigned ahead, and never reached this keeper, will not start.
   void revoke_unknown(JobId job, const Fence& fence);
   void drop_records(const wire::to_keeper::DropRecords& request);

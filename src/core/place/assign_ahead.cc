@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/place/card_fitness.h"
+#include "gpl/core/call_grants.h"
 #include "gpl/core/environment_builds.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/fit.h"
@@ -21,10 +22,13 @@ constexpr std::size_t sampled_ends = 16;
 constexpr std::size_t max_assigned_in_pass = 1024;
 constexpr Duration longest_short_job = seconds(1);
 constexpr Duration work_in_slot = seconds(2);
+/// Without an option, only a proven series of very short calls is assigned ahead.
+constexpr std::int64_t min_sampled_calls = 8;
+constexpr Duration longest_short_call = milliseconds(50);
 
-/// Only OnLoss::retry queues a job again whatever happens to its machine.
+/// Without grants, only OnLoss::retry queues a job again whatever happens to its machine.
 bool allows_assigning_ahead(const JobDescription& job) {
-  return (job.on_loss == OnLoss::retry || *job.assigns_ahead) &&
+  return (job.on_loss == OnLoss::retry || *job.assigns_ahead || is_ahead_by_default(job)) &&
          find_rule(KindRule::Effect::ignored, kind_of(job).with({JobTrait::assign_ahead})) ==
              nullptr;
 }
@@ -59,9 +63,13 @@ std::size_t slot_depth(const ClusterState& state, const JobRecord& job) {
     total_ms += std::clamp<std::int64_t>((*ended.ended_at - *ended.started_at).count_ms, 1,
                                          seconds(3600).count_ms);
   }
-  if (count == 0 || total_ms > count * longest_short_job.count_ms) return 0;
+  const bool is_call = is_ahead_by_default(*job.description);
+  if (count < (is_call ? min_sampled_calls : 1) ||
+      total_ms > count * (is_call ? longest_short_call : longest_short_job).count_ms)
+    return 0;
+  const Duration work = is_call ? max_call_in_slot : work_in_slot;
   return std::min(command::PlaceAhead::max_waiting,
-                  static_cast<std::size_t>(work_in_slot.count_ms * count / total_ms));
+                  static_cast<std::size_t>(work.count_ms * count / total_ms));
 }
 
 /// A slot can last for hours, so it is extended only if its allocation could be made again.
@@ -78,6 +86,13 @@ bool is_still_suitable(Search& search, Room& room, const PeerOffer& offer,
          allocation_of(asked, *fit.placement, view).environment == allocation.environment;
 }
 
+/// Either the call's home peer survives the loss of `worker`, or its caller does not.
+bool may_call_wait_on(const ClusterState& state, const JobRecord& job, PeerId worker) {
+  if (job.submitter.peer == worker) return *job.description->caller_site == CallerSite::home;
+  const PeerRecord* home = state.find_peer(job.submitter.peer);
+  return home != nullptr && !home->down_at;
+}
+
 struct OpenSlot {
   command::PlaceAhead command;
   std::size_t waiting = 0;
@@ -87,14 +102,18 @@ std::vector<OpenSlot> find_open_slots(const ClusterState& state, Instant now, Se
                                       const JobRecord& job, std::size_t depth,
                                       const std::set<JobId>& assigned) {
   std::vector<OpenSlot> slots;
+  const bool is_call = is_ahead_by_default(*job.description);
   for (Room& room : search.rooms()) {
     const PeerOffer& offer = state.find_peer(room.peer())->offer;
-    if (*offer.ephemeral || *offer.retiring_keeper) continue;
+    if (*offer.ephemeral || *offer.retiring_keeper ||
+        (is_call && !may_call_wait_on(state, job, room.peer())))
+      continue;
     const std::size_t before = slots.size();
     for (const AttemptId id : state.placed_on(room.peer())) {
       const PlacedTasks& placed = *state.find_placed(id);
       if (waits_in_slot(placed) || *placed.freed || placed.name.epoch != state.epoch() ||
-          std::max(now - placed.placed_at, placed.placed_at - now) >= longest_short_job)
+          std::max(now - placed.placed_at, placed.placed_at - now) >=
+              (is_call ? max_call_in_slot : longest_short_job))
         continue;
       // A slot is refilled when it is half empty, so that one entry assigns many jobs.
       const std::size_t waiting = state.count_behind(placed, depth);
@@ -119,13 +138,17 @@ bool can_share_slot(const JobRecord& holder, const JobRecord& job) {
   return allows_assigning_ahead(first) && allows_assigning_ahead(next) &&
          holder.submitter == job.submitter && person_of(holder) == person_of(job) &&
          first.priority == next.priority && first.on_loss == next.on_loss &&
-         first.lease == next.lease && first.requirement == next.requirement;
+         first.lease == next.lease && is_ahead_by_default(first) == is_ahead_by_default(next) &&
+         (!is_ahead_by_default(first) || *first.caller_site == *next.caller_site) &&
+         first.requirement == next.requirement;
 }
 
 bool may_have_jobs_ahead(const ClusterState& state, PeerId peer) {
   return std::ranges::any_of(state.placed_on(peer), [&](AttemptId id) {
     const PlacedTasks& placed = *state.find_placed(id);
     if (!placed.slot.is_default() && !placed.begun) return true;
+    // A home peer recalls its calls, or else their caller waits for this peer anyway.
+    if (is_ahead_by_default(*state.find_job(placed.job)->description)) return false;
     const PeerOffer& offer = state.find_peer(peer)->offer;
     return state.feature_level() >= command::PlaceAhead::added_in && offer.closed.empty() &&
            !*offer.ephemeral && allows_assigning_ahead(*state.find_job(placed.job)->description);

@@ -9,6 +9,7 @@
 #include "core/place/data_search.h"
 #include "core/place/explanation_parts.h"
 #include "core/place/steering.h"
+#include "gpl/core/call_grants.h"
 #include "gpl/core/environment_builds.h"
 #include "gpl/core/explain.h"
 #include "gpl/core/fair_share.h"
@@ -268,6 +269,11 @@ JobExplanation explain_job(const ClusterState& state, JobId id, Instant now) {
   assert(job != nullptr);
   JobExplanation result;
   Explanation& explanation = result.explanation;
+  if (is_queued_call(state, *job)) {
+    explanation.verdict = Verdict::waiting;
+    explanation.headline = "waiting: earlier calls of the same program come first";
+    return result;
+  }
   const bool has_all_it_needs = job->gang || (is_service(*job->description) && !state.ready_at(id));
   if (job->waiting_count == 0 || (has_all_it_needs && job->under_way_count > 0)) {
     explanation.verdict = Verdict::fits;

@@ -4,6 +4,7 @@
 
 #include "core/place/assign_ahead.h"
 #include "core/place/card_fitness.h"
+#include "gpl/core/call_grants.h"
 #include "gpl/core/worker.h"
 
 namespace gpl {
@@ -39,9 +40,11 @@ void GiveBack::consider_revoking(const Context& context, const PlacedTasks& plac
   is_revoked_ = rival->second || job.held || is_paused_ || context.is_shutting_down ||
                 (context.offer && !context.offer->closed.empty());
   if (is_revoked_ || &holder == &placed) return;
-  const Moment due =
-      std::min(*deadline_, *of_holder.holds_slot_since_ + context.options.revoke_after);
-  is_revoked_ = now >= due;
+  const Duration patience =
+      is_ahead_by_default(*job.description) ? max_call_in_slot : context.options.revoke_after;
+  const Moment due = std::min(*deadline_, *of_holder.holds_slot_since_ + patience);
+  is_revoked_ = now >= due ||
+                job.description->priority != view.state.find_job(holder.job)->description->priority;
   if (!is_revoked_) context.wake_at = std::min(context.wake_at, due);
 }
 

@@ -24,7 +24,7 @@ void HeldAttempts::current(Moment now, Moment at) {
 std::optional<Moment> HeldAttempts::may_begin(Moment now, const Fence& fence,
                                               const Fence* after) const {
   if (!current_ || now >= *current_ + times_.silence) return std::nullopt;
-  if (!has_slot(fence)) return std::nullopt;
+  if (awaits_grant(fence) || !has_slot(fence)) return std::nullopt;
   if (const auto own = held_.find(fence); own != held_.end() && is_at_mark(fence, own->second))
     return std::nullopt;
   for (auto other = held_.lower_bound(Fence{fence.epoch, fence.attempt, TaskId{0}});
@@ -72,14 +72,28 @@ bool HeldAttempts::has_successor(const Fence& fence) const {
   return slot != slots_.end() && fence < *slot->second.rbegin();
 }
 
+bool HeldAttempts::awaits_grant(const Fence& fence) const {
+  const auto held = held_.find(fence);
+  return held != held_.end() && held->second.needs_grant && !granted_.contains(fence);
+}
+
+std::optional<Fence> HeldAttempts::successor_awaiting_grant(const Fence& fence) const {
+  if (!has_successor(fence)) return std::nullopt;
+  const Fence& next = *slots_.at(slot_of(fence)).upper_bound(fence);
+  return awaits_grant(next) ? std::optional(next) : std::nullopt;
+}
+
 void HeldAttempts::begins(const Fence& fence) {
   if (const auto held = held_.find(fence); held != held_.end()) held->second.begun = true;
 }
 
-void HeldAttempts::add(const Fence& fence, const JobDescription& job, AttemptId slot) {
+void HeldAttempts::add(const Fence& fence, const JobDescription& job, AttemptId slot,
+                       StartGate gate) {
   inherit(fence, job, std::nullopt, slot);
-  held_.at(fence).needs_mark =
-      slot != AttemptId{} || (tasks_of(job.shape).count() > 1 && !is_gang(job));
+  held_.at(fence).needs_grant = gate == StartGate::grant;
+  held_.at(fence).needs_mark = slot != AttemptId{}
+                                   ? gate == StartGate::watermark
+                                   : tasks_of(job.shape).count() > 1 && !is_gang(job);
 }
 
 void HeldAttempts::remove(const Fence& fence) {
@@ -204,6 +218,9 @@ std::vector<Fence> HeldAttempts::next_marks() const {
     if (mark > row.mark) marks.push_back({placing.epoch, placing.attempt, mark});
   }
   for (const auto& [slot, members] : slots_) {
+    // An inherited attempt has no gate, and a mark must not claim that ungated calls never started.
+    if (std::ranges::none_of(members, [&](const Fence& each) { return held_.at(each).needs_mark; }))
+      continue;
     const Row row = row_of(slot);
     const std::uint64_t wanted = 2 * std::max<std::uint64_t>(row.ended, 1);
     const std::uint64_t present = std::min<std::uint64_t>(wanted, members.size());

@@ -6,6 +6,7 @@
 #include "core/state/account_change.h"
 #include "core/state/dependencies.h"
 #include "core/state/state_change.h"
+#include "gpl/core/call_grants.h"
 
 namespace gpl {
 
@@ -32,6 +33,24 @@ Status apply(State& state, const command::PlaceAhead& place, Effect& effect) {
     ++waiting;
   }
   effect.changed = !effect.applied.placed.empty();
+  return success();
+}
+
+Status apply(State& state, const command::RecallCalls& recall, Effect& effect) {
+  if (recall.calls.size() > command::RecallCalls::max_calls)
+    return Error{Code::too_large, "too many calls are recalled at once"};
+  StateChange change(state, effect.applied, recall.at);
+  effect.changed = false;
+  for (const PlacingName& name : recall.calls) {
+    const PlacedTasks* placed = find_placing(state, name);
+    if (placed == nullptr || !is_queued_call(*state.jobs.find(placed->job), *placed)) continue;
+    const TaskRange task = placed->tasks.front();
+    effect.applied.recalled.push_back(placed->attempt_at(task.first));
+    change.take_end({name.attempt, task},
+                    {task, Cancelled{}, false, TasksEnd::Refusal::given_back});
+    effect.changed = true;
+  }
+  change.settle();
   return success();
 }
 

@@ -21,6 +21,7 @@
 #include "core/state/service_change.h"
 #include "core/state/slot_change.h"
 #include "core/state/stored_tasks.h"
+#include "gpl/core/call_grants.h"
 #include "gpl/core/irreplaceable.h"
 #include "gpl/core/text.h"
 
@@ -179,10 +180,13 @@ void StateChange::leave(const Part& part) {
   state_.index.remove(placed);
   // Unless its end is known, an attempt is charged until its peer became unreachable.
   const PeerRecord* peer = state_.peers.find(placed.peer);
+  // The next call has used the slot since.
+  const bool was_passed_on = is_ahead_by_default(*state_.jobs.find(placed.job)->description) &&
+                             count_in_slot_after(state_, placed, 1) > 0;
   stop_charging(state_, placed,
-                backdated_        ? std::optional(backdated_->second)
-                : peer != nullptr ? peer->down_at
-                                  : std::nullopt);
+                backdated_ && !was_passed_on ? std::optional(backdated_->second)
+                : peer != nullptr            ? peer->down_at
+                                             : std::nullopt);
   remove_from_slot(state_, part.placing, at_);
 }
 

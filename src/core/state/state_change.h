@@ -123,6 +123,7 @@ Status apply(State& state, const command::RepeatSubmit& repeat, Effect& effect);
 Status apply(State& state, const command::Place& place, Effect& effect);
 Status apply(State& state, const command::PlaceGang& place, Effect& effect);
 Status apply(State& state, const command::PlaceAhead& place, Effect& effect);
+Status apply(State& state, const command::RecallCalls& recall, Effect& effect);
 Status apply(State& state, const command::SetGpuIdleness& set, Effect& effect);
 Status apply(State& state, const command::SetHistoryLimits& set, Effect& effect);
 Status apply(State& state, const command::Requeue& requeue, Effect& effect);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/state/early_release.h"
+#include "gpl/core/call_grants.h"
 #include "gpl/core/notification.h"
 #include "gpl/core/service.h"
 #include "gpl/core/session_edits.h"
@@ -235,7 +236,10 @@ void Worker::take_answers(const WorkerView& view) {
 }
 
 void Worker::compare(const WorkerView& view) {
-  if (!first_own_) first_own_ = view.state.next_attempt();
+  if (!first_own_) {
+    first_own_ = view.state.next_attempt();
+    recalls_due_ = view.clocks.now + recall_grace;
+  }
   ++looks_;
   reports_.clear();
   report_bytes_ = 0;
@@ -340,7 +344,24 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
     start(view, placed, next, under_way);
   }
   if (give_back.is_cut_short() && !next.empty()) wake(view.clocks.now + options_.ask_again);
-  if (!ends.empty()) report_ends(view, placed, std::move(ends), began_at);
+  if (!placed.slot.is_default() && !waits_in_slot(placed) &&
+      start_gate_of(job, self_) == StartGate::grant)
+    if (const auto known = known_.find(placed.attempt_at(last));
+        known != known_.end() && !std::exchange(known->second.is_granted, true))
+      output_.grant.push_back(known->first);
+  if (!ends.empty() && !awaits_recall(view, placed))
+    report_ends(view, placed, std::move(ends), began_at);
+}
+
+/// After a reboot, only their home peer knows which calls of a slot never started or have finished.
+bool Worker::awaits_recall(const WorkerView& view, const PlacedTasks& placed) {
+  if (view.clocks.now >= recalls_due_ || view.state.find_peer(self_)->life == life_ ||
+      start_gate_of(*view.state.find_job(placed.job), self_) != StartGate::grant ||
+      (!waits_in_slot(placed) && view.state.count_behind(placed, 1) == 0))
+    return false;
+  is_saving_ = true;
+  wake(recalls_due_);
+  return true;
 }
 
 /// When Slurm ends an allocation, its SIGTERM may reach an attempt before it reaches this process.
@@ -573,6 +594,7 @@ void Worker::start(const WorkerView& view, const PlacedTasks& placed,
           TasksOrder{{placed.attempt_at(task), placed.job, view.state.holder_of(placed).allocation,
                       *job.description, try_number, *placed.slot}});
       order->first.description.tree = job.tree_of(task);
+      if (!placed.slot.is_default()) order->first.gate = start_gate_of(job, self_);
     }
   }
 }
@@ -617,6 +639,11 @@ Duration Worker::delay_of(const WorkerView& view, const Fence& fence) const {
   const EndedAttempt& ended = *known->second.ended;
   if (!ended.started_at || std::holds_alternative<Lost>(ended.outcome)) return {};
   const Duration delay = view.clocks.at - std::max(ended.at, *ended.started_at);
+  // These ends are synced in batches, which would make short calls look long.
+  if (const PlacedTasks* placed = view.state.find_under_way(fence);
+      placed != nullptr && delay > Duration{} &&
+      is_ahead_by_default(*view.state.find_job(placed->job)->description))
+    return delay;
   // The shortest delay still tells the state that the attempt ran while the peer was unreachable.
   return delay >= min_delay ? delay : milliseconds(view.state.find_peer(self_)->down_at ? 1 : 0);
 }

@@ -24,6 +24,7 @@
 #include "peer/execution/checkpoints.h"
 #include "peer/execution/ended_attempts.h"
 #include "peer/execution/gpus/live_cards.h"
+#include "peer/execution/grant_exchange.h"
 #include "peer/execution/handover/adoptions.h"
 #include "peer/execution/job_pythons.h"
 #include "peer/execution/keeper_link.h"
@@ -167,6 +168,7 @@ struct HandoverContext {
   Mesh& mesh;
   Adoptions& adoptions;
   const Lender& lender;
+  GrantExchange& grants;
 };
 
 struct DownloadContext {

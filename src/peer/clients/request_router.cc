@@ -66,7 +66,8 @@ RequestRouter::RequestRouter(const LocalPeer& local, Cluster& cluster, Storage& 
                        results.store(),
                        results.loose_file_sources(),
                        results.search_dependencies()},
-      handover_context_{local, cluster.mesh(), execution.adoptions(), execution.lender()},
+      handover_context_{local, cluster.mesh(), execution.adoptions(), execution.lender(),
+                        execution.grants()},
       download_context_{local,
                         cluster.names(),
                         cluster.mesh(),
@@ -201,6 +202,11 @@ void RequestRouter::dispatch(ClientSession& session, const OpenQuestion& questio
           [&](const wire::KeepCopy& asked) { keep_copy(copy_context_, session, question, asked); },
           [&](const wire::RecordCheckpoint& asked) {
             record_checkpoint(checkpoint_context_, session, question, asked);
+          },
+          [&](const wire::AskGrant& asked) {
+            if (handover_context_.grants.grant(asked))
+              return session.answer(question, wire::Done{});
+            session.refuse(question, {Code::not_found, "the call may not start yet"});
           },
           [&](const wire::HandOver& asked) {
             adopt_results(handover_context_, session, question, asked);

@@ -102,6 +102,7 @@ void Assignments::perform(WorkerOutput output) {
     deps_.attempts.expect(order.first.fence, order.first.job, order.first.fence.task);
     deps_.preparation.begin(std::move(order));
   }
+  for (const Fence& attempt : output.grant) deps_.keeper.send(wire::to_keeper::Grant{attempt});
   for (const auto& [attempt, time] : output.limit)
     deps_.keeper.send(wire::to_keeper::Limit{attempt, time});
   // After a crash during the collection, the work directory has only a part of the files.

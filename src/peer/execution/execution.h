@@ -15,6 +15,7 @@
 #include "peer/execution/crash_relay.h"
 #include "peer/execution/ended_attempts.h"
 #include "peer/execution/gpus/live_cards.h"
+#include "peer/execution/grant_exchange.h"
 #include "peer/execution/handover/adoptions.h"
 #include "peer/execution/handover/handover.h"
 #include "peer/execution/housekeeping.h"
@@ -93,6 +94,7 @@ class Execution {
   EndedAttempts& ended() { return ended_; }
   Checkpoints& checkpoints() { return checkpoints_; }
   Assignments& assignments() { return assignments_; }
+  GrantExchange& grants() { return grants_; }
   Placer& placer() { return placer_; }
 
  private:
@@ -130,6 +132,7 @@ class Execution {
   EndedAttempts ended_;
   Checkpoints checkpoints_;
   Assignments assignments_;
+  GrantExchange grants_;
   Housekeeping housekeeping_;
   KeeperNews keeper_news_;
   Placer placer_;

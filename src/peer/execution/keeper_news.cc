@@ -11,6 +11,7 @@ void KeeperNews::take(wire::KeeperToPeer message) {
   std::visit(
       Overloaded{
           [](const wire::KeeperHello&) {},
+          [this](const wire::AskGrant& request) { deps_.grants.forward(request); },
           [this](const wire::from_keeper::Grew& grew) { deps_.attempts.take(grew); },
           [this](const wire::from_keeper::InputTaken& taken) { deps_.calls.take(taken); },
           [this](const wire::from_keeper::Ended& ended) { has_ended(ended); },

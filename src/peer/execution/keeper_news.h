@@ -6,6 +6,7 @@
 #include "peer/base/local_peer.h"
 #include "peer/execution/assignments.h"
 #include "peer/execution/ended_attempts.h"
+#include "peer/execution/grant_exchange.h"
 #include "peer/execution/keeper_link.h"
 #include "peer/execution/lender.h"
 #include "peer/execution/measurement/job_monitor.h"
@@ -37,6 +38,7 @@ class KeeperNews {
     AttemptFiles& files;
     EndedAttempts& ended;
     Assignments& assignments;
+    GrantExchange& grants;
     JobMonitor& monitor;
   };
 

@@ -268,6 +268,8 @@ Mirrors::Mirrors(Around around, ClusterEvents& events) : Mirrors(std::move(aroun
 
 void Mirrors::applied(const Command& command, const Applied& result) {
   for (const AttemptId attempt : result.placed) placed(attempt);
+  // These never started, and their worker may not respond.
+  for (const Fence& attempt : result.recalled) discard(attempt);
   for (const JobId job : result.ended) check_deferred(job);
   if (result.reported) check_deferred(*result.reported);
   if (const auto* start = std::get_if<command::Start>(&command)) check_deferred(start->attempt);

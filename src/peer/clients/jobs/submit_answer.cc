@@ -237,6 +237,7 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
     // This is not an error, because the number may come from another cluster.
     if (asked_.job.spec.calls && !may_call_from(*state, *asked_.job.parent))
       asked_.job.parent = JobId{};
+    asked_.job.caller_site = caller_site();
     if (!set_service_owners(session(), question(), *state, asked_.job)) return;
     auto admitted =
         admit(*state, asked_, owner, all_have_reported(context().replicated.consensus()),
@@ -267,6 +268,17 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
           if (kept.ok() && context.replicated.is_open())
             propose_submit(context, command, [](const auto&) {});
         });
+  }
+
+  /// Calls that need a connection, files or a loan of CPUs gain nothing from waiting in a slot.
+  CallerSite caller_site() {
+    const JobSpec& spec = asked_.job.spec;
+    if (!spec.calls || !asked_.attached || !spec.outputs.empty() ||
+        !asked_.job.parent.is_default() ||
+        (*spec.call_format != CallFormat::plain && *spec.call_format != CallFormat::packed))
+      return CallerSite::none;
+    return session().came_from_here() && !session().crosses_network() ? CallerSite::home
+                                                                      : CallerSite::remote;
   }
 
   bool lacks_package_list(const ClusterState& state) const {

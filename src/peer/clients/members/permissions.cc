@@ -52,7 +52,7 @@ unsigned audience_of(const T& request) {
   else if constexpr (is_one_of<T, FetchChunks>)
     return (*request.results ? audience::users : audience::peer) | audience::worker;
   else if constexpr (is_one_of<T, FetchManifest, AskParts, AskJobNotes, KeepCopy, AskSecrets,
-                               AskGangKey>)
+                               AskGangKey, AskGrant>)
     return audience::peer | audience::worker;
   else if constexpr (is_one_of<T, HandOver, KeepResources, RecordCheckpoint>)
     return audience::worker;
@@ -253,6 +253,11 @@ bool is_needed_by_worker(const ClusterState& state, PeerId worker, const wire::Q
   if (const auto* tunnel = std::get_if<wire::OpenTunnel>(&request)) {
     const PlacedTasks* placed = state.find_under_way(tunnel->attempt);
     return placed == nullptr || (tunnel->port == 0 && uses_service(state, worker, placed->job));
+  }
+  if (const auto* grant = std::get_if<wire::AskGrant>(&request)) {
+    // Its handler checks that both attempts are in one slot.
+    const PlacedTasks* placed = state.find_under_way(grant->next);
+    return placed == nullptr || placed->peer == worker;
   }
   if (const auto* handover = std::get_if<wire::HandOver>(&request))
     return may_hand_over(state, worker, *handover);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <csignal>
 
+#include "gpl/core/call_grants.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
 
@@ -17,9 +18,9 @@ bool matches_state(wire::JobFilter::State wanted, const ClusterState& state, con
     case Wanted::active:
       return !job.has_ended();
     case Wanted::running:
-      return job.under_way_count > 0;
+      return job.under_way_count > 0 && !is_queued_call(state, job);
     case Wanted::waiting:
-      return !job.has_ended() && job.under_way_count == 0;
+      return !job.has_ended() && (job.under_way_count == 0 || is_queued_call(state, job));
     case Wanted::succeeded:
       return job.has_ended() && job.failed_count == 0;
     case Wanted::failed:

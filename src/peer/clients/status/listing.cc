@@ -14,6 +14,7 @@
 #include <variant>
 #include <vector>
 
+#include "gpl/core/call_grants.h"
 #include "gpl/core/copies.h"
 #include "gpl/core/environment_builds.h"
 #include "gpl/core/fair_share.h"
@@ -397,9 +398,11 @@ wire::JobSummary summarise(const ClusterState& state, JobId id, const ListingCon
   summary.submitted_at = job->submitted_at;
   summary.ended_at = job->ended_at;
   summary.tasks = job->waiting_count + job->under_way_count + job->ended_count;
+  const bool is_queued = is_queued_call(state, *job);
   // Each placing runs one task at a time.
-  summary.running =
-      is_gang_array(*job->description) ? job->under_way_count : state.placed_of(id).size();
+  summary.running = is_queued                          ? 0
+                    : is_gang_array(*job->description) ? job->under_way_count
+                                                       : state.placed_of(id).size();
   summary.waiting = job->waiting_count + job->under_way_count - summary.running;
   summary.succeeded = job->ended_count - job->failed_count;
   summary.failed = job->failed_count;
@@ -439,7 +442,7 @@ wire::JobSummary summarise(const ClusterState& state, JobId id, const ListingCon
   }
   if (job->has_ended())
     tell_end(state, *job, notes, summary);
-  else if (job->under_way_count > 0)
+  else if (job->under_way_count > 0 && !is_queued)
     tell_placed(state, *job, now, summary);
   else
     tell_waiting(state, *job, notes, now, summary);

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "gpl/core/call_grants.h"
 #include "gpl/posix/clock.h"
 #include "peer/clients/answers.h"
 
@@ -33,7 +34,7 @@ class StatisticsAnswer : public AnsweringWith<StatisticsContext> {
     const ClusterState& state = *context().replicated.state();
     const bool is_placeable = state.is_placeable({job.description->priority, job.id});
     if (is_placeable && !*job.service) statistics_.queued_tasks += job.waiting_count;
-    if (job.under_way_count > 0) {
+    if (job.under_way_count > 0 && !is_queued_call(state, job)) {
       ++statistics_.running;
     } else if (job.held) {
       ++statistics_.held;
