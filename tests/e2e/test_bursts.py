@@ -3,6 +3,7 @@ import contextlib
 import json
 import os
 import re
+import shutil
 import subprocess
 import threading
 
@@ -101,3 +102,18 @@ def test_cancelling_calls_of_a_burst_spares_the_others(nodes):
             if n % 7 == 3:
                 futures[-1].cancel()
         assert all(each.result() == n for n, each in enumerate(futures) if n % 7 != 3)""")
+
+
+@pytest.mark.parametrize("nodes", [1], indirect=True)
+def test_files_that_take_over_a_second_to_select_are_reused(nodes):
+    place = nodes[0].place
+    place.command("git", "init", "-q", check=True)
+    slow, log = place.base / "slow" / "git", place.base / "listings"
+    slow.parent.mkdir()
+    slow.write_text(f'#!/bin/sh\ncase "$*" in *ls-files*) echo "$*" >>{log}; sleep 1.1;; esac\n'
+                    f'exec {shutil.which("git")} "$@"\n')
+    slow.chmod(0o755)
+    place.env["PATH"] = f"{slow.parent}:{place.env['PATH']}"
+    script(place, "COUNT = 12", BURST)
+    listings = log.read_text().splitlines()
+    assert listings.count(listings[-1]) < 10

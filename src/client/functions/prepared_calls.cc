@@ -169,6 +169,9 @@ Result<PreparedCalls::Prepared> PreparedCalls::prepare(const std::string& key,
     return watched_.contains(path);
   });
   if (known.is_watched) known.checks = stat_checks_for(request, submission.value().selection());
+  // Otherwise a selection that is slow to make would expire before its first reuse.
+  known.prepared_at = session_.loop().now();
+  if (!has_python) known.python_found_at = known.prepared_at;
   request.job = submission.value().job();
   known.request = std::make_shared<const SubmissionRequest>(std::move(request));
   if (known_.size() >= max_known_jobs) known_.clear();
