@@ -448,7 +448,9 @@ std::vector<PathTest> path_tests_of(const AttemptOrder& order, const AttemptSite
 
 const Groundwork& groundwork_of(const AttemptOrder& order, AttemptSite& site) {
   constexpr std::size_t most_kept = 256;
-  const std::pair placing(order.fence.placing(), order.allocation.environment);
+  // The calls of a slot have the same requirement.
+  const AttemptId first = order.gate.is_default() ? order.fence.attempt : *order.slot;
+  const std::pair placing(PlacingName{order.fence.epoch, first}, order.allocation.environment);
   if (const auto known = site.groundwork.find(placing); known != site.groundwork.end())
     return known->second;
   if (site.groundwork.size() == most_kept) site.groundwork.erase(site.groundwork.begin());

@@ -29,6 +29,17 @@ void Assignments::look_again() {
   }));
 }
 
+/// A look visits every waiting job, and a start in a slot is not reported at once anyway.
+void Assignments::keeper_has(const Fence& attempt, std::optional<Instant> started_at) {
+  constexpr Duration look_delay = milliseconds(40);
+  worker_.has(deps_.local.loop.now(), attempt, started_at);
+  const ClusterState* state = deps_.replicated.known_state();
+  const PlacedTasks* placed = state != nullptr ? state->find_under_way(attempt) : nullptr;
+  if (placed == nullptr || !waits_in_slot(*placed)) return look_again();
+  if (!after_starts_.pending())
+    after_starts_ = deps_.local.loop.after(look_delay, [this] { look_again(); });
+}
+
 void Assignments::failed(const Fence& attempt, Outcome outcome, bool everywhere) {
   const EndedAttempt ended{attempt, std::nullopt, std::move(outcome), posix::wall_clock()};
   worker_.ended(ended);

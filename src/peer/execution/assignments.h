@@ -43,6 +43,8 @@ class Assignments {
     look_again();
     return worker_;
   }
+  /// See Worker::has.
+  void keeper_has(const Fence& attempt, std::optional<Instant> started_at);
   bool is_current() const { return worker_.is_current(deps_.local.loop.now()); }
   /// Ends an attempt that never reached the keeper. See Worker::fails_everywhere for `everywhere`.
   void failed(const Fence& attempt, Outcome outcome, bool everywhere = false);
@@ -60,6 +62,7 @@ class Assignments {
   Worker worker_;
   bool looks_ = false;
   posix::Timer again_;
+  posix::Timer after_starts_;
   Ticket ticket_;
 };
 

@@ -237,12 +237,23 @@ void JobPythons::tell(JobId job, const Result<Found>& found) {
 /// The tasks of an array arrive in quick succession, and share one activation.
 void JobPythons::activate(std::string root, std::string extra_script,
                           const std::optional<Isolation>& isolation, Activated activated) {
-  static constexpr Duration holds_for = seconds(2);
+  if (batch_ && batch_->root == root && batch_->script == extra_script &&
+      batch_->isolation == isolation)
+    return batch_->waiters.push_back(std::move(activated));
   if (::access((root + "/conda-meta").c_str(), F_OK) != 0) return activated({});
+  activate_batch();
+  batch_ = {std::move(root), std::move(extra_script), isolation, {std::move(activated)}};
+  deps_.local.loop.at_end_of_turn(ticket_.guard([this] { activate_batch(); }));
+}
+
+void JobPythons::activate_batch() {
+  static constexpr Duration holds_for = seconds(2);
+  if (!batch_) return;
+  ActivationBatch batch = *std::exchange(batch_, std::nullopt);
   if (!activating_) activating_.emplace(deps_.pool);
   activating_->ask(
-      [last = last_activation_, root = std::move(root), script = std::move(extra_script),
-       globs = deps_.forward_env, isolation] {
+      [last = last_activation_, root = std::move(batch.root), script = std::move(batch.script),
+       globs = deps_.forward_env, isolation = std::move(batch.isolation)] {
         const auto account = isolation ? std::optional(isolation->account) : std::nullopt;
         const std::string stamp = probe::activation_stamp(root);
         if (last->root != root || last->script != script || last->stamp != stamp ||
@@ -256,7 +267,10 @@ void JobPythons::activate(std::string root, std::string extra_script,
                    account};
         return last->activation;
       },
-      std::move(activated), Pool::Length::lengthy);
+      [waiters = std::move(batch.waiters)](const probe::Activation& activation) {
+        for (const Activated& waiter : waiters) waiter(activation);
+      },
+      Pool::Length::lengthy);
 }
 
 void JobPythons::give_up(JobId job) {

@@ -87,6 +87,13 @@ class JobPythons {
     Instant at;
     std::optional<JobAccount> account;
   };
+  struct ActivationBatch {
+    std::string root;
+    std::string script;
+    std::optional<Isolation> isolation;
+    std::vector<Activated> waiters;
+  };
+  void activate_batch();
   void start_reading(const std::string& folder);
   void bring(JobId job, bool again);
   void tell(JobId job, const Result<Found>& found);
@@ -97,6 +104,7 @@ class JobPythons {
   std::map<std::string, std::vector<Read>> waiting_reads_;  ///< has each folder that is being read
   /// Only the work of `activating_` uses it.
   std::shared_ptr<LastActivation> last_activation_ = std::make_shared<LastActivation>();
+  std::optional<ActivationBatch> batch_;  ///< the latest equal requests of this turn
   std::optional<Strand> activating_;
   std::optional<Strand> unpacking_tools_;
   std::shared_ptr<std::atomic<bool>> ends_ = std::make_shared<std::atomic<bool>>(false);

@@ -64,7 +64,7 @@ void KeeperNews::runs(const wire::from_keeper::Running& running) {
   if (deps_.attempts.is_unheard_of(fence) && !deps_.watch.is_attached(running.job) &&
       !deps_.watch.is_watched(fence))
     to_keeper(wire::to_keeper::Follow{fence, false, 0, 0});
-  deps_.assignments.tell_worker().has(deps_.local.loop.now(), fence, running.started_at);
+  deps_.assignments.keeper_has(fence, running.started_at);
   deps_.attempts.take(running);
   deps_.monitor.take(running);
 }
