@@ -167,7 +167,9 @@ def limit(base, first):
         return time.process_time() - began
 
     hashing = cpu_time(lambda: sodium.crypto_generichash(out, size(32), chunk, length(len(chunk)), None, size(0)))
-    cipher = cpu_time(lambda: sodium.crypto_aead_chacha20poly1305_ietf_encrypt(
+    has_aes = sodium.crypto_aead_aes256gcm_is_available()
+    encrypt = sodium.crypto_aead_aes256gcm_encrypt if has_aes else sodium.crypto_aead_chacha20poly1305_ietf_encrypt
+    cipher = cpu_time(lambda: encrypt(
         out, None, chunk, length(len(chunk)), None, length(0), None, key, key))
     os.sync()
     with open(base / "file", "wb", buffering=0) as file:
@@ -181,7 +183,7 @@ def limit(base, first):
         disk = time.perf_counter() - began
     cpus = len(os.sched_getaffinity(0))
     least = max((2 * hashing + 2 * cipher + writing) / cpus, disk)
-    print(f"limit for 1 GiB: BLAKE2b {hashing:.2f} s and ChaCha20-Poly1305 {cipher:.2f} s of CPU time at each end; "
+    print(f"limit for 1 GiB: BLAKE2b {hashing:.2f} s and the cipher {cipher:.2f} s of CPU time at each end; "
           f"synced write {disk:.2f} s, with {writing:.2f} s of CPU time")
     print(f"  on {cpus} CPUs         {least:6.3f} s ",
           *(f"{name}/limit {value / least:.2f} " for name, value in first.items()), flush=True)
