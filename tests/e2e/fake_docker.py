@@ -33,6 +33,7 @@ class FakeDocker:
     def __init__(self, place, has_own_root=False):
         self.place, self.has_own_root = place, has_own_root
         self.calls, self.containers = [], []
+        self.starting = threading.Lock()
         (place.bin / "docker").write_text(CLIENT)
         (place.bin / "docker").chmod(0o755)
         place.env["DOCKER_HOST"] = f"unix://{place.base}/docker.sock"
@@ -72,14 +73,17 @@ class FakeDocker:
         if self.has_own_root:
             command = ["nsenter", f"--net=/proc/{self.place.holder.pid}/ns/net", "unshare", "--mount-proc",
                        *in_new_root(arguments, ["/.gpl-init", *command[1:]])]
-        self.containers.append(subprocess.Popen(
-            ["/usr/bin/unshare", "--pid", "--fork", "--kill-child", *command],
-            cwd=arguments[arguments.index("--workdir") + 1], env=environment, start_new_session=True,
-            stdin=streams[0], stdout=streams[1], stderr=streams[2]))
-        return self.containers[-1]
+        # The container can print before Popen returns.
+        with self.starting:
+            self.containers.append(subprocess.Popen(
+                ["/usr/bin/unshare", "--pid", "--fork", "--kill-child", *command],
+                cwd=arguments[arguments.index("--workdir") + 1], env=environment, start_new_session=True,
+                stdin=streams[0], stdout=streams[1], stderr=streams[2]))
+            return self.containers[-1]
 
     def running(self):
-        return [each for each in self.containers if each.returncode is None]
+        with self.starting:
+            return [each for each in self.containers if each.returncode is None]
 
     def close(self):
         self.listener.shutdown(socket.SHUT_RDWR)
