@@ -36,7 +36,9 @@ def test_a_server_keeps_working_while_its_laptops_fall_asleep(gpl, run):
         for laptop in laptops:
             laptop.kill()
             laptop.start(before=BATTERY)
-        eventually(lambda: "battery: lab" in server("doctor").stdout.decode() and cluster.leader() is server)
+        # A machine that falls silent before it has reported its battery keeps its vote for ten minutes.
+        eventually(lambda: re.search(r"battery: lab\d and lab\d", server("doctor").stdout.decode())
+                   and cluster.leader() is server)
         laptops[0].pause()
         eventually(lambda: voters(server) == {"lab1"})
         laptops[1].pause()
