@@ -868,7 +868,7 @@ With *--environment* _uv.lock_ or _pixi.lock_, each machine builds the environme
 must be on the job's PATH, or in _~/.local/bin_, _~/.pixi/bin_ or _~/.cargo/bin_. On a machine that
 lacks the tool or the job's *--worker-data*, the build fails at once and the job goes to another
 machine. It fails if none is left. The lock file and its local packages must be inside the project.
-In a member of a uv workspace, that member is installed.
+In a member of a uv workspace, _uv.lock_ means the workspace's, and that member is installed.
 The lock file may have 64 MiB. If your uv or pixi finds that the manifest has changed, *gpl* warns
 and uses the lock file as it is.
 
@@ -890,8 +890,8 @@ uv builds any other local package into the environment.
 
 A new environment is built when one of these changes: the lock file, the selection, the
 *tool.uv* tables, _.python-version_, the entry points, an editable package's _pyproject.toml_,
-_setup.py_ or _setup.cfg_, a local package that uv builds, or
-the job's *UV_PYTHON* and *UV_NO_* variables. If a package has no wheel, the job's compiler settings
+_setup.py_, _setup.cfg_ or a file in its *cache-keys*, a local package that uv builds, or
+the job's *UV_PYTHON* and *UV_NO_* variables. If uv has to build a package, the job's compiler settings
 count too, such as *CC*, *CFLAGS*, *CMAKE_ARGS*, *CUDA_HOME*, *FORCE_CUDA* and *TORCH_CUDA_ARCH_LIST*.
 uv then bypasses its own cache. An environment that no job uses can be evicted, and is built again.
 
@@ -916,6 +916,7 @@ two cases:
   platforms are not compared. The job uses _.venv_, with a warning, if the build fails or if _.venv_ has
   packages that _uv.lock_ does not list.
 
+*uv run* gets a warning if a file in an editable package's *cache-keys* is newer than its build in _.venv_.
 Installed extras and groups are kept, unless the project declares conflicts between any.
 
 ## conda and pixi
@@ -931,7 +932,8 @@ An environment without Python is uploaded too, unless *pixi run* would update it
 and follows the job's Python on PATH. gpl takes the
 one that *--environment* names, that of *pixi run*, *CONDA_PREFIX*, or the default one of the pixi
 workspace. If *--environment* names a Python environment or is *none*, there is no other. On a
-machine with another platform or an older C library, the job runs without it and gets a warning.
+machine with another platform, an older C library or too little disk space, the job runs without it and
+gets a warning. So it does if the upload needs *--trust-project*.
 
 In a transferred environment, the worker replaces the original path wherever the installer
 wrote it, in text and binary files. It misses a path that was written through a symbolic

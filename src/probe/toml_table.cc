@@ -298,6 +298,19 @@ std::optional<TomlTable> TomlTable::subtable(const std::vector<std::string>& pat
   return TomlTable(std::make_unique<Parsed>(Parsed{parsed_->file_name, *table}));
 }
 
+std::vector<std::string> TomlTable::strings_or_fields(std::string_view key,
+                                                      std::string_view field) const {
+  std::vector<std::string> strings;
+  if (const toml::array* array = parsed_->table.get_as<toml::array>(key))
+    for (const toml::node& element : *array) {
+      const toml::table* table = element.as_table();
+      if (const auto* held =
+              table != nullptr ? table->get_as<std::string>(field) : element.as_string())
+        strings.push_back(held->get());
+    }
+  return strings;
+}
+
 std::vector<std::string> TomlTable::keys() const {
   std::vector<std::string> names;
   for (const auto& [key, node] : parsed_->table) names.emplace_back(key.str());

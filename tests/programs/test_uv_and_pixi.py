@@ -8,6 +8,7 @@ import tarfile
 import zipfile
 
 import pytest
+from conftest import eventually
 from locked_projects import site, write_files
 from test_examples import shell
 
@@ -60,6 +61,64 @@ def test_uv_run_after_a_changed_pin(laptop, client):
     for options in ("", "--environment uv.lock"):
         assert "Run 'uv lock'" in shell(laptop, f"{client} run {options} -- uv run -m kernels 2>&1")
     assert compare(laptop, f"uv lock && {client} run", "uv run -m kernels") == "2\n"
+
+
+def test_uv_run_after_a_changed_path_of_a_wheel(laptop):
+    for version, preparation in (("1", "sync"), ("2", "lock")):
+        write_uv_project(laptop, 'dependencies = ["kernels"]',
+                         f'sources.kernels.path = "wheels/kernels-{version}-py3-none-any.whl"')
+        assert compare(laptop, f"uv {preparation} && gpl run", "uv run -m kernels") == f"{version}\n"
+    assert shell(laptop, "gpl run -- uv run -m kernels 2>&1") == "2\n"
+
+
+def test_uv_run_after_a_changed_url_of_a_wheel(laptop):
+    write_uv_project(laptop, "")
+    server = laptop.host.start("/usr/bin/python3", "-m", "http.server", "-d", laptop.work / "wheels", "8111")
+    url = f"http://{laptop.host.v4}:8111"
+    try:
+        eventually(lambda: laptop.command("curl", "-sf", url).returncode == 0)
+        for version, preparation in (("1", "sync"), ("2", "lock")):
+            write_uv_project(laptop, f'dependencies = ["kernels @ {url}/kernels-{version}-py3-none-any.whl"]')
+            assert compare(laptop, f"uv {preparation} && gpl run", "uv run -m kernels") == f"{version}\n"
+        assert shell(laptop, "gpl run -- uv run -m kernels 2>&1") == "2\n"
+    finally:
+        server.kill()
+        server.wait()
+
+
+BACKEND = """import os, zipfile
+def build_editable(directory, config_settings=None, metadata_directory=None):
+    with zipfile.ZipFile(f"{directory}/p-1-py3-none-any.whl", "w") as wheel:
+        wheel.writestr("built.py", f"print({open('src/lib.rs').read()}{os.environ.get('FORCE_CUDA', '')})")
+        wheel.writestr("p-1.dist-info/METADATA", "Metadata-Version: 2.1\\nName: p\\nVersion: 1\\n")
+        wheel.writestr("p-1.dist-info/WHEEL", "Wheel-Version: 1.0\\nRoot-Is-Purelib: true\\nTag: py3-none-any\\n")
+        wheel.writestr("p-1.dist-info/RECORD", "")
+    return "p-1-py3-none-any.whl"
+"""
+
+
+def test_a_compiled_project_is_built_again_after_an_edit_or_gets_a_warning(laptop):
+    write_uv_project(laptop, """[build-system]
+        requires = []
+        build-backend = "backend"
+        backend-path = ["."]""", 'cache-keys = ["pyproject.toml", {file = "src/**/*.{c,rs}"}, {env = "OTHER"}]')
+    write_files(laptop.work, {"backend.py": BACKEND})
+    locked = "gpl run --on lab1 --environment uv.lock"
+    for text in ("1", "2"):
+        write_files(laptop.work, {"src/lib.rs": text})
+        assert compare(laptop, f"uv lock && {locked}", "uv run -m built") == f"{text}\n"
+    assert shell(laptop, f"{locked} --env FORCE_CUDA=1 -- uv run -m built") == "21\n"
+    assert shell(laptop, "gpl run -- uv run -m built 2>&1") == "2\n"
+    write_files(laptop.work, {"src/lib.rs": "3"})
+    assert "p was built before src/lib.rs changed" in shell(laptop, "gpl run -- uv run -m built 2>&1")
+
+
+def test_a_member_of_a_workspace_finds_the_lock_file_at_its_root(laptop):
+    write_uv_project(laptop, "", 'workspace.members = ["member"]')
+    write_files(laptop.work, {"member/pyproject.toml": '[project]\nname = "m"\nversion = "1"\n'
+                                                       'dependencies = ["kernels==2"]'})
+    shell(laptop, "uv lock && git init -q && git add .")
+    assert shell(laptop, "cd member && gpl run --environment uv.lock -- python -m kernels") == "2\n"
 
 
 @pytest.mark.parametrize("client", CLIENTS)

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <filesystem>
+#include <optional>
 #include <string>
 #include <vector>
 #include "gpl/core/result.h"
@@ -14,10 +16,14 @@ namespace gpl::probe {
 bool is_uv_lock_stale(const std::string& directory, const LockFile& lock);
 
 /// The packages, as "NAME VERSION", that `uv sync` with these options would add or replace. Local
-/// packages are left out. Code::invalid if uv rejects the options or the project.
+/// packages are left out, except wheels. Code::invalid if uv rejects the options or the project.
 Result<std::vector<std::string>> pending_uv_packages(const std::string& directory,
                                                      const std::vector<std::string>& options,
                                                      const LocalPython& python);
+
+/// When the package with this normalised name was installed, if it is.
+std::optional<std::filesystem::file_time_type> installed_at(const LocalPython& python,
+                                                            const std::string& name);
 
 struct PixiState {
   bool is_lock_stale = false;

@@ -49,6 +49,9 @@ class TomlTable {
   bool holds_integer(std::string_view key) const;
   /// A copy of the table at this path of keys, for reading other programs' files.
   std::optional<TomlTable> subtable(const std::vector<std::string>& path) const;
+  /// The strings of a list whose elements are strings, or tables with a string in `field`. Other
+  /// elements are skipped.
+  std::vector<std::string> strings_or_fields(std::string_view key, std::string_view field) const;
   std::vector<std::string> keys() const;
   /// Returns 1 for a key that is absent.
   std::size_t line_of(std::string_view key) const;

@@ -9,6 +9,7 @@
 #include "client/environments/python_files.h"
 #include "client/environments/uv_selection.h"
 #include "gpl/artifact/chunk.h"
+#include "gpl/artifact/path_patterns.h"
 #include "gpl/attempt/environment_recipe.h"
 #include "gpl/client/project_layout.h"
 #include "gpl/config/job_environment.h"
@@ -74,6 +75,19 @@ const probe::LockedPackage* select_current_member(const SubmissionRequest& reque
         return &package;
       }
   return nullptr;
+}
+
+/// In a member of a workspace, "uv.lock" means the file at the workspace's root, as it does for uv.
+void find_workspace_lock(const SubmissionRequest& request, LockedEnvironment& locked) {
+  std::string path = "uv.lock";
+  if (relative_path(locked.file) != path) return;
+  for (std::size_t level = 0; level < project_levels(request.job.spec); ++level)
+    if (!has_project_file(request, path)) path.insert(0, "../");
+  LockedEnvironment above = unread_lock(path);
+  if (above.file == locked.file) return;
+  if (const auto recipe = attempt::read_recipe(request.source, above);
+      recipe.ok() && select_current_member(request, recipe.value().lock, above) != nullptr)
+    locked.file = above.file;
 }
 
 /// The build needs these files even if git ignores them.
@@ -173,6 +187,37 @@ Status check_locked_frameworks(const Requirement& requirement, const probe::Lock
   return success();
 }
 
+/// The files of a local package that its build may read. For an editable one, these are the files
+/// that its tool.uv.cache-keys names, whose change makes uv build it again.
+Result<std::vector<artifact::Entry>> build_inputs(const std::filesystem::path& directory,
+                                                  bool is_editable) {
+  std::vector<std::string> globs;
+  artifact::SelectionOptions options;
+  if (is_editable) {
+    const auto file = probe::TomlTable::parse(
+        probe::read_toml_file(directory / "pyproject.toml").value_or(""), "pyproject.toml");
+    if (const auto uv = file.ok() ? file.value().subtable({"tool", "uv"}) : std::nullopt)
+      globs = uv->strings_or_fields("cache-keys", "file");
+    if (globs.empty()) return std::vector<artifact::Entry>();
+    // Our patterns have no alternatives, and a wildcard only matches more.
+    for (std::string& glob : globs)
+      for (std::size_t open = glob.find('{'); glob.find('}', open) != glob.npos;
+           open = glob.find('{'))
+        glob.replace(open, glob.find('}', open) - open + 1, "*");
+    options.is_exempt = [](const artifact::Entry&) { return true; };
+  }
+  Result<artifact::Selection> files = artifact::select(directory, options);
+  if (!files.ok()) return files.error();
+  const artifact::PathPatterns named(globs);
+  std::erase_if(files.value().entries, [&](const artifact::Entry& file) {
+    // A build in a local run writes the last three.
+    return file.type != artifact::EntryType::file || (is_editable && !named.matches(file.path)) ||
+           file.path.starts_with("build/") || file.path.find(".egg-info/") != std::string::npos ||
+           file.path.ends_with(".pyc");
+  });
+  return std::move(files.value().entries);
+}
+
 /// Checks that the job has the lock file's local packages. Returns a text that changes with the
 /// sources of those that are built.
 Result<std::string> take_local_packages(SubmissionRequest& request, const probe::LockFile& lock,
@@ -194,20 +239,19 @@ Result<std::string> take_local_packages(SubmissionRequest& request, const probe:
     if (package.source != probe::LockedPackage::Source::none)
       request.locked_packages.push_back(path);
     stage_project_file(request, attempt::path_in_job(locked, package.path + "/pyproject.toml"));
+    const bool is_editable =
+        package.source == probe::LockedPackage::Source::editable && !uses_pixi(locked);
+    if (!is_editable && package.source != probe::LockedPackage::Source::directory) continue;
+    const std::filesystem::path directory = std::filesystem::path(request.source) / path;
     // uv installs an editable package again when one of these changes.
-    if (package.source == probe::LockedPackage::Source::editable && !uses_pixi(locked))
+    if (is_editable)
       for (const char* name : {"pyproject.toml", "setup.py", "setup.cfg"})
-        stamps +=
-            probe::read_toml_file(std::filesystem::path(request.source) / path / name).value_or("");
-    if (package.source != probe::LockedPackage::Source::directory) continue;
-    const auto files = artifact::select(std::filesystem::path(request.source) / path, {});
+        stamps += probe::read_toml_file(directory / name).value_or("");
+    const auto files = build_inputs(directory, is_editable);
     if (!files.ok()) return files.error();
-    for (const artifact::Entry& file : files.value().entries)
-      // A build in a local run writes these.
-      if (file.type == artifact::EntryType::file && !file.path.starts_with("build/") &&
-          file.path.find(".egg-info/") == std::string::npos && !file.path.ends_with(".pyc"))
-        stamps += file.path + " " + std::to_string(file.size_bytes) + " " +
-                  std::to_string(file.mtime_ns) + "\n";
+    for (const artifact::Entry& file : files.value())
+      stamps += file.path + " " + std::to_string(file.size_bytes) + " " +
+                std::to_string(file.mtime_ns) + "\n";
   }
   return stamps;
 }
@@ -219,7 +263,7 @@ std::string take_build_settings(const JobDescription& job, const probe::LockFile
   const JobSpec& spec = job.spec;
   const bool compiles = lock.builds(Source::archive) || lock.builds(Source::directory);
   locked.compiles_for_gpu = compiles && job.requirement.gpus > 0;
-  if (!compiles) return "";
+  if (!compiles && (uses_pixi(locked) || !lock.builds(Source::editable))) return "";
   std::string settings;
   for (const auto& [name, value] : spec.env)
     if (config::is_build_setting(name))
@@ -255,6 +299,24 @@ Status read_locked_project(SubmissionRequest& request, LockedEnvironment& locked
   return success();
 }
 
+/// Describes the first editable package that uv would build again, or returns "".
+std::string find_outdated_build(const SubmissionRequest& request, const probe::LockFile& lock,
+                                const std::filesystem::path& project) {
+  for (const probe::LockedPackage& package : lock.packages) {
+    if (package.source != probe::LockedPackage::Source::editable) continue;
+    const std::filesystem::path directory = project / package.path;
+    const std::vector<artifact::Entry> files = build_inputs(directory, true).value_or({});
+    const auto installed =
+        files.empty() ? std::nullopt : probe::installed_at(*request.python, package.name);
+    if (!installed) continue;
+    for (const artifact::Entry& file : files)
+      if (std::error_code vanished;
+          std::filesystem::last_write_time(directory / file.path, vanished) > *installed)
+        return package.name + " was built before " + file.path + " changed";
+  }
+  return "";
+}
+
 /// Requires the job's own environment. Returns nothing without a uv.lock.
 std::optional<LockComparison> compare_own_python(const SubmissionRequest& request) {
   LockedEnvironment locked = unread_lock(find_uv_lock(request));
@@ -274,6 +336,7 @@ std::optional<LockComparison> compare_own_python(const SubmissionRequest& reques
   }
   if (!pending.ok() && pending.error().code == Code::invalid)
     comparison.complaint = pending.error().message;
+  comparison.outdated_build = find_outdated_build(request, lock, project);
   return comparison;
 }
 
@@ -321,6 +384,7 @@ Status settle_lock(SubmissionRequest& request) {
   if (!*requirement.locked) return success();
   if (Status valid = validate_locked(requirement); !valid.ok()) return valid;
   LockedEnvironment& locked = **requirement.locked;
+  find_workspace_lock(request, locked);
   if (request.job.spec.staging == StagingMode::copy &&
       split_level(locked.file).level > project_levels(request.job.spec))
     return Error{
@@ -382,7 +446,13 @@ void add_lock_if_incomplete(SubmissionRequest& request, const AcceptsRequirement
   if (comparison && !comparison->complaint.empty())
     voice.complain("warning: the job may get other packages than it asks for. uv says: " +
                    printable(comparison->complaint));
-  if (!comparison || comparison->missing.empty()) return;
+  if (!comparison) return;
+  const auto warn_of_outdated_build = [&] {
+    if (!comparison->outdated_build.empty())
+      voice.complain("warning: " + printable(comparison->outdated_build) +
+                     ", and the job gets that build. Run 'uv sync'");
+  };
+  if (comparison->missing.empty()) return warn_of_outdated_build();
   const std::string cause =
       request.python->environment.name + " lacks " + format_package_names(comparison->missing);
   SubmissionRequest changed = request;
@@ -390,8 +460,10 @@ void add_lock_if_incomplete(SubmissionRequest& request, const AcceptsRequirement
   (*changed.job.requirement.locked)->options = comparison->options;
   // The job may need the packages that were installed by hand.
   if (!comparison->unlisted.empty() || !settle_lock(changed).ok() ||
-      !accepts(changed.job.requirement))
+      !accepts(changed.job.requirement)) {
+    warn_of_outdated_build();
     return voice.say("warning: " + cause + " from uv.lock. Run 'uv sync' if the job needs that");
+  }
   voice.say(cause + ", so the job's environment is built from uv.lock");
   request = std::move(changed);
 }

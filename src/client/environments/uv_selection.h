@@ -23,6 +23,7 @@ struct LockComparison {
   std::vector<std::string> unlisted;  ///< installed, and not in the lock file
   std::vector<std::string> options;   ///< select the further extras and groups that are installed
   std::string complaint;              ///< uv's, about the selection
+  std::string outdated_build;         ///< describes an editable package that uv would build again
 };
 /// For a machine without uv: the locked packages, as "NAME VERSION", that are installed in a
 /// version which no selection has. `installed` is a LocalPython::package_list.

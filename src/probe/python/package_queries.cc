@@ -48,16 +48,49 @@ bool lists_package(const LocalPython& python, const std::string& package) {
   return std::ranges::count(split(python.package_list, '\n'), package) > 0;
 }
 
-bool has_commit(const LocalPython& python, const std::string& name, const std::string& commit) {
-  const SystemRoot files;
+/// Returns the path of the package's .dist-info directory, or "".
+std::string find_dist_info(const LocalPython& python, const std::string& name) {
   for (const std::string& site : python.sites)
-    for (const std::string& entry : files.names(site))
-      if (normalised_package_name(entry.substr(0, entry.find('-'))) == name &&
-          files.read(joined({site, entry, "direct_url.json"}, "/"), 4096)
-                  .value_or("")
-                  .find(commit) != std::string::npos)
-        return true;
-  return false;
+    for (const std::string& entry : SystemRoot().names(site))
+      if (entry.ends_with(".dist-info") &&
+          normalised_package_name(entry.substr(0, entry.find('-'))) == name)
+        return joined({site, entry}, "/");
+  return "";
+}
+
+/// Whether the package's record of its origin (PEP 610) contains this text.
+bool has_origin(const LocalPython& python, const std::string& name, const std::string& text) {
+  const std::string info = find_dist_info(python, name);
+  return !info.empty() &&
+         SystemRoot().read(info + "/direct_url.json", 4096).value_or("").find(text) != text.npos;
+}
+
+/// Takes a line of `uv export` without its marker. Returns "NAME VERSION" unless it is installed.
+std::optional<std::string> pending_package(std::string line, const LocalPython& python) {
+  if (const std::size_t at = line.find(" @ "); at != line.npos) {
+    const std::string name = line.substr(0, at);
+    const std::string url = line.substr(at + 3, line.find('#', at) - at - 3);
+    if (url.starts_with("git+")) {
+      const std::string commit = url.substr(url.rfind('@') + 1, 12);
+      if (has_origin(python, name, commit)) return std::nullopt;
+      return joined({name, commit}, " ");
+    }
+    // The record omits a login, so the comparison starts at the URL's path.
+    const std::size_t path = url.find('/', url.find("://") + 3);
+    if (!url.starts_with("http") || path == url.npos || has_origin(python, name, url.substr(path)))
+      return std::nullopt;
+    return joined({name, "from", url.substr(url.rfind('/') + 1)}, " ");
+  }
+  if (line.ends_with(".whl")) {
+    const std::vector<std::string_view> parts = split(base_name(line), '-');
+    if (parts.size() < 2) return std::nullopt;
+    line = joined({normalised_package_name(parts[0]), std::string(parts[1])}, " ");
+  } else if (const std::size_t sign = line.find("=="); sign != line.npos) {
+    line.replace(sign, 2, " ");
+  } else {
+    return std::nullopt;
+  }
+  return lists_package(python, line) ? std::nullopt : std::optional(line);
 }
 
 }  // namespace
@@ -101,20 +134,21 @@ Result<std::vector<std::string>> pending_uv_packages(const std::string& director
   std::vector<std::string> pending;
   for (const std::string_view line : lines_with_text(answer.out)) {
     const std::size_t marker = line.find(" ; ");
-    if (!is_alphanumeric(line.front()) ||
+    if (std::string_view("#- ").find(line.front()) != line.npos ||
         (marker != line.npos &&
          !marker_applies(line.substr(marker + 3), python.environment.python_version)))
       continue;
-    std::string package(line.substr(0, marker));
-    if (const std::size_t at = package.find(" @ git+"); at != package.npos) {
-      const std::string commit = package.substr(package.rfind('@') + 1, 12);
-      package.resize(at);
-      if (!has_commit(python, package, commit)) pending.push_back(joined({package, commit}, " "));
-    } else if (const std::size_t sign = package.find("=="); sign != package.npos) {
-      if (!lists_package(python, package.replace(sign, 2, " "))) pending.push_back(package);
-    }
+    if (auto package = pending_package(std::string(line.substr(0, marker)), python))
+      pending.push_back(std::move(*package));
   }
   return pending;
+}
+
+std::optional<std::filesystem::file_time_type> installed_at(const LocalPython& python,
+                                                            const std::string& name) {
+  std::error_code error;
+  const auto time = std::filesystem::last_write_time(find_dist_info(python, name), error);
+  return error ? std::nullopt : std::optional(time);
 }
 
 PixiState ask_pixi(const std::string& root) {
