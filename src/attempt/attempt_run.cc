@@ -502,47 +502,49 @@ void AttemptRun::leave_link() {
 
 void AttemptRun::take_event(Moment now, const RunnerEvent& event) {
   std::visit(
-      Overloaded{
-          [&](const Started& started) {
-            pid_ = started.pid;
-            if (*order_.may_decline && std::holds_alternative<Array>(order_.description.shape))
-              program_build_ = started.program_build;
-            started_ = now;
-            note_project_path(started.has_project_mount);
-            limit_to(order_.description.spec.time_limit);
-          },
-          [&](const SpawnFailed& failed) {
-            outcome_ = start_failure(failed);
-            phase_ = Phase::closing;
-          },
-          [&](const FirstProcessEnded& ended) {
-            usage_ = ended;
-            stop_->note_exit(now, exit_status(outcome_of(ended.wait_status)));
-            outcome_ = settled(outcome_of(ended.wait_status));
-          },
-          [&](const LimitExceeded& exceeded) {
-            limit_notices_.push_back(format_limit_notice(exceeded, limits_.is_enforced));
-            if (limits_.is_enforced) exceeded_ = exceeded;
-          },
-          [&](RequeueRequest request) { requeue(now, request); },
-          [&](const LeaseExpired&) {
-            decided_ = decided_.value_or(
-                Lost{"its keeper did not renew its lease in time, so its guard stopped it"});
-            stop_->note_stopping(now);
-            ending_ = has_lease_expired_ = true;
-          },
-          [&](const AllGone& gone) {
-            kill_notice_ = gone.kill_notice;
-            none_is_left(gone.survivors, "its main process disappeared without an exit status");
-          },
-          [&](const GuardLost& lost) {
-            // It ended, or was ended, before it came to the next one.
-            if (has_followed_ && pid_ == 0 && !folder_.read_trace().started_at) return begin_anew();
-            if (!ended() || stop_->is_stopping()) stop_->note_exit(now, 128 + SIGKILL);
-            if (project_.when != ProjectMount::When::never)
-              remove_mount_points_later(site_.family, project_.target);
-            none_is_left(lost.survivors, "its guard process was killed");
-          }},
+      Overloaded{[&](const Started& started) {
+                   pid_ = started.pid;
+                   if ((*order_.may_decline || !order_.description.spec.needs->empty()) &&
+                       std::holds_alternative<Array>(order_.description.shape))
+                     program_build_ = started.program_build;
+                   started_ = now;
+                   note_project_path(started.has_project_mount);
+                   limit_to(order_.description.spec.time_limit);
+                 },
+                 [&](const SpawnFailed& failed) {
+                   outcome_ = start_failure(failed);
+                   phase_ = Phase::closing;
+                 },
+                 [&](const FirstProcessEnded& ended) {
+                   usage_ = ended;
+                   stop_->note_exit(now, exit_status(outcome_of(ended.wait_status)));
+                   outcome_ = settled(outcome_of(ended.wait_status));
+                 },
+                 [&](const LimitExceeded& exceeded) {
+                   limit_notices_.push_back(format_limit_notice(exceeded, limits_.is_enforced));
+                   if (limits_.is_enforced) exceeded_ = exceeded;
+                 },
+                 [&](RequeueRequest request) { requeue(now, request); },
+                 [&](const LeaseExpired&) {
+                   decided_ = decided_.value_or(
+                       Lost{"its keeper did not renew its lease in time, so its guard stopped it"});
+                   stop_->note_stopping(now);
+                   ending_ = has_lease_expired_ = true;
+                 },
+                 [&](const AllGone& gone) {
+                   kill_notice_ = gone.kill_notice;
+                   none_is_left(gone.survivors,
+                                "its main process disappeared without an exit status");
+                 },
+                 [&](const GuardLost& lost) {
+                   // It ended, or was ended, before it came to the next one.
+                   if (has_followed_ && pid_ == 0 && !folder_.read_trace().started_at)
+                     return begin_anew();
+                   if (!ended() || stop_->is_stopping()) stop_->note_exit(now, 128 + SIGKILL);
+                   if (project_.when != ProjectMount::When::never)
+                     remove_mount_points_later(site_.family, project_.target);
+                   none_is_left(lost.survivors, "its guard process was killed");
+                 }},
       event);
 }
 

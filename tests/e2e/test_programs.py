@@ -6,6 +6,7 @@ import subprocess
 import pytest
 from conftest import eventually, walk
 from locked_projects import FAKE_UV, LOCK, PROJECT, builds, site, succeeds, write_files
+from machines import cluster, machines
 from namespaces import needs_namespaces
 from pythons import Venv
 
@@ -87,6 +88,8 @@ def test_different_builds_within_an_array_get_a_warning(lab, laptop):
             compile_c(worker.bin / "solver", f"int version = {version}; int main() {{}}")
         said = succeeds(laptop, "run", "--gpus", "1", "--array", "1-2", "--", "solver").stderr
         assert ("different builds of solver" in said) == (versions == "12")
+    write_files(laptop.work, {"job.sbatch": "#!/bin/sh\n#SBATCH --array=1-2 --gpus=1\nsolver\n"})
+    assert "different builds" in succeeds(laptop, "run", "--needs", "solver", "job.sbatch").stderr
 
 
 @pytest.mark.parametrize("target, machine", [(86, "lab1"), (90, "lab2"), (120, "lab")])
@@ -129,6 +132,25 @@ def test_a_job_runs_without_an_environment_that_no_worker_can_run(laptop):
     laptop.env["CONDA_PREFIX"] = make_tools(laptop.home / "new", "2.99")
     done = succeeds(laptop, "run", "--", "uname")
     assert done.stdout == "Linux\n" and "needs glibc 2.99" in done.stderr
+
+
+def test_a_job_runs_without_an_environment_that_needs_permission(laptop):
+    write_files(laptop.work, {"pixi.toml": "", ".pixi/.gitignore": "*", ".pixi/envs/other": ""})
+    (laptop.work / ".pixi/envs/default").symlink_to(make_tools(laptop.home / "private"))
+    subprocess.run("git init -q && git add -f .", shell=True, cwd=laptop.work, check=True)
+    done = succeeds(laptop, "run", "--", "uname")
+    assert done.stdout == "Linux\n" and "--trust-project" in done.stderr
+
+
+def test_a_job_runs_without_an_environment_that_does_not_fit_on_its_worker(gpl):
+    with machines(gpl, 2) as (large, small):
+        small.command("mount", "-t", "tmpfs", "-o", "size=300m", "none", small.state, check=True)
+        small.hide(large)
+        cluster(large, small)
+        root = large.env["CONDA_PREFIX"] = make_tools(large.home / "tools")
+        subprocess.run(f"head -c 330M /dev/urandom > {root}/share/large", shell=True, check=True)
+        done = succeeds(large, "run", "--on", small.name, "--", "uname")
+        assert done.stdout == "Linux\n" and f"without the environment {root}" in done.stderr
 
 
 def test_a_pixi_workspace_is_activated_in_the_jobs_copy(laptop):

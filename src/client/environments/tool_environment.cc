@@ -104,7 +104,10 @@ Result<std::vector<artifact::Entry>> settle_tools(Session& session, SubmissionRe
   if (!files.ok()) return do_without("gpl " + files.error().message);
   Status allowed = check_activation_scripts(as_python, voice);
   if (allowed.ok()) allowed = check_uploads(as_python, {}, files.value(), "", voice);
-  if (!allowed.ok()) return allowed.error();
+  if (!allowed.ok()) {
+    voice.complain(allowed.error().message);
+    return do_without("it cannot be uploaded");
+  }
   *asked.tools = tools;
   if (obstacles.empty()) call_tool_directly(request);
   return files;

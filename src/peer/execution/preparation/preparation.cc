@@ -314,18 +314,25 @@ void Preparation::find_tools(const Fence& attempt, Starting& starting) {
   if (job == nullptr || job->has_ended() || !machine) return retries_.add(attempt);
   const ToolEnvironment tools = **starting.order.description.requirement.tools;
   const ContentId tree = tree_of(*job->description, DataSet::Kind::tools);
+  const auto do_without = [this, attempt, root = tools.root](Starting& asked,
+                                                             const std::string& cause) {
+    // An attempt that was stopped and assigned again may wait twice.
+    if (!std::exchange(*asked.order.description.requirement.tools, {})) return;
+    asked.input_remark += "gpl: warning: the job runs on " + deps_.local.identity.name +
+                          " without the environment " + printable(root + ", because " + cause) +
+                          "\n";
+    asked.failed_once = false;
+    find_python(attempt, asked);
+  };
   if (const std::string obstacle =
           tree.empty() ? "its files were not sent" : find_obstacle(tools, machine->host);
-      !obstacle.empty()) {
-    starting.input_remark += "gpl: warning: the job runs on " + machine->name +
-                             " without the environment " +
-                             printable(tools.root + ", because " + obstacle) + "\n";
-    *starting.order.description.requirement.tools = {};
-    return find_python(attempt, starting);
-  }
-  const auto unpacked = [this, attempt](Starting& asked, const Result<JobPythons::Found>& found) {
-    found.ok() ? activate_tools(attempt, asked, found.value().root)
-               : fail_to_start(attempt, asked, "environment", found.error());
+      !obstacle.empty())
+    return do_without(starting, obstacle);
+  const auto unpacked = [this, attempt, do_without](Starting& asked,
+                                                    const Result<JobPythons::Found>& found) {
+    if (found.ok()) return activate_tools(attempt, asked, found.value().root);
+    if (!deps_.faults.tries_again(attempt, found.error(), asked.failed_once, retries_))
+      do_without(asked, "it cannot be prepared there: " + found.error().message);
   };
   const auto brought = [this, attempt, tools, tree, unpacked](Starting& asked,
                                                               const Status& status) {
