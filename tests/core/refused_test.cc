@@ -38,6 +38,26 @@ TEST_CASE("a job that one peer cannot begin is placed on another, and has lost n
   }
 }
 
+TEST_CASE("a job whose program one peer lacks waits for another that has paused it") {
+  Refusing scene({machine(4), machine(4)});
+  scene.apply(command::SetFeatureLevel{5, scene.now()});
+  const JobId job = scene.submit(for_cpus(1));
+  scene.pass();
+  const Fence fence = first_attempt(scene.state, scene.state.placed_of(job).front());
+  command::Report report =
+      report_of(fence, FailedToStart{2, 127, "absent", false, true}, scene.now());
+  report.ends.front().refusal = Refusal::cannot;
+  scene.apply(report);
+  scene.pass();
+  const Names other = scene.where(job);
+  scene.refuse(job, Refusal::not_now);
+  scene.pass();
+  CHECK(scene.waits(job));
+  scene.now_ms += 1000;
+  scene.pass();
+  CHECK(scene.where(job) == other);
+}
+
 TEST_CASE("what the only peer cannot begin now waits, says so, and is tried again there") {
   Refusing scene({machine(4)});
   const JobId job = scene.submit(for_cpus(1));

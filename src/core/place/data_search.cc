@@ -65,9 +65,13 @@ bool may_find_data_elsewhere(const ClusterState& state, const JobRecord& job, In
   if (!needs_files_on_worker(description.spec)) {
     if (!*description.requirement.locked && missing_program(job).empty()) return false;
     const std::vector<PeerId> peers = possible_data_holders(state, job, now);
+    // A candidate that has refused the job did so for the moment, and has not looked for it yet.
+    const auto is_worth_waiting_for = [&](PeerId peer) {
+      return has_shown_program(job, peer) ||
+             std::ranges::count(job.refused_by, peer, &RefusedBy::peer) > 0;
+    };
     return peers.size() >= least_peers(description.shape) &&
-           (*description.requirement.locked ||
-            std::ranges::any_of(peers, [&](PeerId peer) { return has_shown_program(job, peer); }));
+           (*description.requirement.locked || std::ranges::any_of(peers, is_worth_waiting_for));
   }
   // The next worker of a pool would lack the data too.
   const bool has_tried_pool = std::ranges::any_of(job.refused_by, [&](const RefusedBy& each) {
