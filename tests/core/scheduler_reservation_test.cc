@@ -235,6 +235,45 @@ TEST_CASE("preemptible jobs use reserved cards until the holder can start") {
   CHECK(!scene.waits(large));
 }
 
+TEST_CASE("a preemptible job that is slow to stop stays off reserved cards") {
+  for (const int grace : {60, 61}) {
+    Scene scene;
+    scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
+    scene.add(machine(8, {24, 24}));
+    scene.submit(for_cards(1));
+    scene.submit(for_cards(2));
+    JobDescription job = for_cards(1);
+    job.preemptible = true;
+    job.spec.stop->emplace().grace = seconds(grace);
+    const JobId filler = scene.submit(job);
+    scene.pass();
+    CHECK(scene.waits(filler) == (grace > 60));
+  }
+}
+
+TEST_CASE("a holder with data on the worker admits the first preemptible job") {
+  Scene scene;
+  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
+  PeerOffer offer = machine(8, {24, 24});
+  const PeerId peer = scene.add(offer);
+  scene.submit(for_cards(1));
+  JobDescription holder = for_cards(2);
+  holder.spec.worker_data->emplace().push_back({"/data", ""});
+  scene.submit(holder);
+  scene.pass();
+  CHECK(paths_to_check(scene.state, peer, scene.now()).empty());
+
+  JobDescription job = for_cards(1);
+  job.preemptible = true;
+  const JobId filler = scene.submit(job);
+  const JobsByPaths paths = paths_to_check(scene.state, peer, scene.now());
+  REQUIRE(paths.size() == 1);
+  offer.path_checks->push_back({paths.begin()->first, false});
+  scene.report(peer, offer);
+  scene.pass();
+  CHECK(!scene.waits(filler));
+}
+
 TEST_CASE("a job that ends in time preempts a job on reserved cards") {
   Scene scene;
   scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});

@@ -13,7 +13,8 @@ namespace gpl {
 
 /// One queued job for each distinct set of paths, by PathCheck::digest.
 using JobsByPaths = std::map<std::uint64_t, std::shared_ptr<const JobDescription>>;
-/// Empty unless the peer has a preemptible assignment, or one past its GPU idle limit.
+/// Empty unless a preemptible job waits, or the peer has a preemptible assignment or one past its
+/// GPU idle limit.
 JobsByPaths paths_to_check(const ClusterState& state, PeerId peer, Instant now);
 
 /// Whether the peer has reported that it lacks a path of the job.

@@ -36,8 +36,10 @@ JobsByPaths paths_to_check(const ClusterState& state, PeerId peer, Instant now) 
            !state.find_placed(id)->idleness.is_default();
   };
   JobsByPaths jobs;
-  if (state.queues().empty() || std::ranges::none_of(state.placed_on(peer), is_stoppable))
-    return jobs;
+  if (state.queues().empty()) return jobs;
+  // A reservation admits a preemptible job only after the check. Their queues sort last.
+  const bool may_get_stoppable = state.queues().rbegin()->first.is_preemptible;
+  if (!may_get_stoppable && std::ranges::none_of(state.placed_on(peer), is_stoppable)) return jobs;
   const PeerView idle = emptied(state.view_of(peer));
   for (const JobId id : queue_order(state, now, max_examined_jobs)) {
     const JobRecord& job = *state.find_job(id);

@@ -127,6 +127,13 @@ Reservation::Reservation(const ClusterState& state, const QueuePlace& job, const
       free_by_(free_by),
       beside_(held_from_behind(state, job, asked, peer, view)) {}
 
+bool Reservation::can_preempt(const JobDescription& job) const {
+  const StopOptions* stop = job.spec.stop->get();
+  return *job.preemptible && preempts_ &&
+         (stop == nullptr || stop->lead.count_ms + stop->grace.value_or(Duration{}).count_ms <=
+                                 max_stop_time.count_ms);
+}
+
 bool Reservation::lets_end_before(const std::optional<Duration>& time_limit, Instant now) const {
   if (!time_limit || !free_by_) return false;
   constexpr std::int64_t latest = std::numeric_limits<std::int64_t>::max();

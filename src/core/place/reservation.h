@@ -14,14 +14,18 @@ namespace gpl {
 /// the holder, if its time limit ends first, or if the holder can preempt it.
 class Reservation {
  public:
+  /// The time that is allowed for a preempted job to stop.
+  static constexpr Duration max_stop_time = seconds(60);
+
   /// `free_by`: when the job can start there, if that is known. `view` is the peer's.
   Reservation(const ClusterState& state, const QueuePlace& job, const Requirement& asked,
               PeerId peer, const PeerView& view, std::optional<Instant> free_by);
 
   PeerId peer() const { return peer_; }
   const Requirement& asked() const { return asked_; }
-  /// Whether the holder can preempt this job, which may therefore use all that is reserved.
-  bool can_preempt(const JobDescription& job) const { return *job.preemptible && preempts_; }
+  /// Whether the holder can preempt this job within `max_stop_time`. It may then use all that is
+  /// reserved.
+  bool can_preempt(const JobDescription& job) const;
   bool lets_end_before(const std::optional<Duration>& time_limit, Instant now) const;
   /// Calls `judge` once.
   bool lets_beside(JobId job, const Allocation& allocation, Instant now);

@@ -297,9 +297,8 @@ bool PassAtWork::admits(const JobRecord& job, std::size_t number, const Allocati
   if (refuses(job, number, true) || blocks_own_service(job, room, allocation)) return false;
   Reservation* reservation = reservation_of(room.peer());
   // The jobs that it preempts need time to stop.
-  constexpr Duration stop_time = seconds(60);
-  if (reservation == nullptr ||
-      reservation->lets_end_before(job.description->spec.time_limit, now_ + stop_time))
+  if (reservation == nullptr || reservation->lets_end_before(job.description->spec.time_limit,
+                                                             now_ + Reservation::max_stop_time))
     return true;
   search_.count_check();
   return reservation->lets_beside(job.id, allocation, now_);
