@@ -5,6 +5,7 @@ import json
 import os
 import platform
 import tarfile
+import uuid
 import zipfile
 
 import pytest
@@ -41,7 +42,8 @@ def write_uv_project(laptop, dependencies, settings=""):
         {settings}"""})
     for version in "12":
         with zipfile.ZipFile(laptop.work / f"wheels/kernels-{version}-py3-none-any.whl", "w") as wheel:
-            wheel.writestr(zipfile.ZipInfo("kernels.py"), f"print({version})")
+            # Python would reuse the bytecode of a file with the same size and second.
+            wheel.writestr(zipfile.ZipInfo("kernels.py"), f"print({version})" + "#" * int(version))
             for name, text in {"METADATA": f"Metadata-Version: 2.1\nName: kernels\nVersion: {version}\n", "RECORD": "",
                                "WHEEL": "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n"}.items():
                 wheel.writestr(zipfile.ZipInfo(f"kernels-{version}.dist-info/{name}"), text)
@@ -74,7 +76,10 @@ def test_uv_run_after_a_changed_path_of_a_wheel(laptop):
 def test_uv_run_after_a_changed_url_of_a_wheel(laptop):
     write_uv_project(laptop, "")
     server = laptop.host.start("/usr/bin/python3", "-m", "http.server", "-d", laptop.work / "wheels", "8111")
-    url = f"http://{laptop.host.v4}:8111"
+    # The workers' uv keeps its cache between runs of the tests.
+    alias = uuid.uuid4().hex
+    (laptop.work / "wheels" / alias).symlink_to(".")
+    url = f"http://{laptop.host.v4}:8111/{alias}"
     try:
         eventually(lambda: laptop.command("curl", "-sf", url).returncode == 0)
         for version, preparation in (("1", "sync"), ("2", "lock")):
@@ -104,11 +109,11 @@ def test_a_compiled_project_is_built_again_after_an_edit_or_gets_a_warning(lapto
         backend-path = ["."]""", 'cache-keys = ["pyproject.toml", {file = "src/**/*.{c,rs}"}, {env = "OTHER"}]')
     write_files(laptop.work, {"backend.py": BACKEND})
     locked = "gpl run --on lab1 --environment uv.lock"
-    for text in ("1", "2"):
+    for text in ("1", "22"):
         write_files(laptop.work, {"src/lib.rs": text})
         assert compare(laptop, f"uv lock && {locked}", "uv run -m built") == f"{text}\n"
-    assert shell(laptop, f"{locked} --env FORCE_CUDA=1 -- uv run -m built") == "21\n"
-    assert shell(laptop, "gpl run -- uv run -m built 2>&1") == "2\n"
+    assert shell(laptop, f"{locked} --env FORCE_CUDA=1 -- uv run -m built") == "221\n"
+    assert shell(laptop, "gpl run -- uv run -m built 2>&1") == "22\n"
     write_files(laptop.work, {"src/lib.rs": "3"})
     assert "p was built before src/lib.rs changed" in shell(laptop, "gpl run -- uv run -m built 2>&1")
 
