@@ -23,8 +23,9 @@ _JOB_ has the same forms as in *gpl-get*(1). *all* skips jobs that have not ende
 
 *--everything*
 	Also delete the jobs' logs, and their staged input files unless another job uses them.
-	*gpl logs* and *gpl rerun --as-it-was* then fail for these jobs. Part of an upload of
-	64 MiB or more can remain in the cache of a machine that was expected to run the job and did not.
+	*gpl logs* and *gpl rerun --as-it-was* then fail for these jobs. In a cluster of more
+	than 16 machines, those that neither ran a job nor keep a copy for it are not asked to
+	clear their caches.
 
 *--everyone*
 	Make *last* and *all* include other users' jobs.

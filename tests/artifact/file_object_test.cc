@@ -337,4 +337,19 @@ TEST_CASE_FIXTURE(LargeFile, "a collection frees the unneeded chunks once the fi
   CHECK(names(folder / "store/objects").empty());
 }
 
+TEST_CASE_FIXTURE(LargeFile,
+                  "an unwanted tree without a manifest takes only unlisted chunks along") {
+  receive();
+  const auto forget_unknown_tree = [&] {
+    must(store.collect({~std::uint64_t{0}, seconds(3600)}, posix::wall_clock(), {digest_of("?")}));
+  };
+  const Digest id = tree();
+  forget_unknown_tree();
+  CHECK(present() == "+++++");
+  std::filesystem::remove(folder / "store/objects/" + tree_name(id));
+  must(store.pin({entry.chunks[2], "test"}, posix::Durability::none));
+  forget_unknown_tree();
+  CHECK(present() == "--+--");
+}
+
 }  // TEST_SUITE("file object")

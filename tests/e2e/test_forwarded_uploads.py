@@ -42,3 +42,13 @@ def test_a_stopped_target_does_not_hold_up_the_upload(nodes, run):
     finally:
         worker.resume()
     assert done.returncode == 125 and file_objects(home)
+
+
+def test_forgetting_a_job_deletes_what_was_forwarded_to_a_machine_that_never_ran_it(nodes, run):
+    _, home, worker = nodes  # The first one leads, so it keeps the second copy.
+    first = home.submit("--", "sleep", "600")
+    job = home.submit("--on", worker.name, "--after", str(first), "--data", run.base / "large", "--", "true")
+    eventually(lambda: file_objects(worker))
+    ok(home, "cancel", job, first)
+    ok(home, "forget", "--everything", job)
+    assert not any(file_objects(node) for node in nodes)

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <limits>
 #include <utility>
@@ -319,7 +320,10 @@ class Collection {
     return success();
   }
 
-  Status add_unwanted(const Digest& tree) { return add_content(tree, unwanted_); }
+  Status add_unwanted(const Digest& tree) {
+    drops_orphans_ = drops_orphans_ || !has_object(folders_, tree_name(tree), false);
+    return add_content(tree, unwanted_);
+  }
 
   /// What living intakes need; those of dead processes are removed.
   Status settle_intakes() {
@@ -368,14 +372,38 @@ class Collection {
 
  private:
   /// Also runs within the limits, to free what a killed writer left uncommitted.
-  Status trim_file_object(const std::string& name, bool is_over) const {
+  Status trim_file_object(const std::string& name, bool is_over) {
     Result<FileObject> object = FileObject::open(folders_, name);
     if (!object.ok())
       return is_absence(object.error()) ? FileObject::remove(folders_, name) : success();
     return object.value().trim([&](const Digest& id) {
       return std::binary_search(needed_.begin(), needed_.end(), id) ||
-             (!is_over && !std::binary_search(unwanted_.begin(), unwanted_.end(), id));
+             (!is_over && !std::binary_search(unwanted_.begin(), unwanted_.end(), id) &&
+              !(drops_orphans_ && is_orphan(id)));
     });
+  }
+
+  /// Whether no manifest in the store names the chunk. False if they cannot all be read.
+  bool is_orphan(const Digest& chunk) {
+    if (!listed_) listed_ = read_listed_chunks();
+    return listed_->ok() && !std::ranges::binary_search(listed_->value(), chunk);
+  }
+
+  Result<std::vector<Digest>> read_listed_chunks() {
+    const Result<std::vector<Found>> files = files_in(folders_.objects.get());
+    if (!files.ok()) return files.error();
+    std::vector<Digest> chunks;
+    for (const Found& file : files.value()) {
+      const std::optional<Digest> id = object_id(file.name);
+      if (!id || file.name != tree_name(*id) || std::ranges::binary_search(needed_, *id)) continue;
+      if (Status added = add_content(*id, chunks); !added.ok()) return std::move(added).error();
+      // Reading it was not a use.
+      const timespec used{file.used_ns / 1'000'000'000, file.used_ns % 1'000'000'000};
+      const std::array<timespec, 2> times{used, used};
+      (void)::utimensat(folders_.objects.get(), file.name.c_str(), times.data(), 0);
+    }
+    std::sort(chunks.begin(), chunks.end());
+    return chunks;
   }
 
   Status add_content(const Digest& id, std::vector<Digest>& to) {
@@ -437,6 +465,9 @@ class Collection {
   Instant now_;
   std::vector<Digest> needed_;
   std::vector<Digest> unwanted_;
+  /// The manifest of an unwanted tree is absent, so any chunk without a manifest may be one of its.
+  bool drops_orphans_ = false;
+  std::optional<Result<std::vector<Digest>>> listed_;  ///< the chunks of unpinned trees, sorted
 };
 
 }  // namespace

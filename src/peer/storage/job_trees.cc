@@ -148,11 +148,12 @@ std::set<ContentId> JobTrees::pinned_for(JobId job) const {
   return its != of_jobs_.end() ? its->second : std::set<ContentId>();
 }
 
-void JobTrees::free(JobId job, std::vector<ContentId> trees, std::function<void()> done) {
+void JobTrees::free(JobId job, std::vector<ContentId> trees, std::function<void()> done,
+                    bool includes_cached) {
   std::erase_if(trees, [&](const ContentId& tree) {
     const bool was_pinned = is_pinned(tree);
     unpin(job, tree);
-    return !was_pinned || is_pinned(tree);
+    return !(was_pinned || includes_cached) || is_pinned(tree);
   });
   trees.empty() ? done() : deps_.collect(std::move(trees), std::move(done));
 }

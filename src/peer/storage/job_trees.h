@@ -58,7 +58,9 @@ class JobTrees {
   /// another job needs them.
   std::set<ContentId> pinned_inputs(const JobRecord& job) const;
   /// The job needs these no more: what nobody else does leaves the disk, and then `done` is told.
-  void free(JobId job, std::vector<ContentId> trees, std::function<void()> done);
+  /// `includes_cached`: also the trees that are not pinned here, such as forwarded uploads.
+  void free(JobId job, std::vector<ContentId> trees, std::function<void()> done,
+            bool includes_cached = false);
   /// Sees to it that these of its trees are whole here and pinned for it. `again`: also those that
   /// were, of which something has turned out to be damaged. Given up by `release` of what it
   /// returns, and need not be told then.

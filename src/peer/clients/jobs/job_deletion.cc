@@ -101,7 +101,8 @@ void JobDeletion::release_trees(const wire::ForgetJob& request, const Done& done
     for (const ContentId& tree : job->checkpoint_trees()) trees.push_back(tree);
   }
   if (request.everything) execution_.ended().discard_job(request.job);
-  storage_.trees().free(request.job, std::move(trees), ticket_.guard([done] { done(success()); }));
+  storage_.trees().free(request.job, std::move(trees), ticket_.guard([done] { done(success()); }),
+                        request.everything);
 }
 
 void JobDeletion::resume_postponed() {
