@@ -323,7 +323,7 @@ DeviceTry choose_devices(AttemptOrder& order, const AttemptSite& site, const Dev
   const Requirement& asked = order.description.requirement;
   PeerView here = view_of(site.offer);
   here.reported_at = posix::wall_clock();
-  here.holds = ledger.holds(here.accelerators);
+  here.holds = ledger.obstacles(here.accelerators, keeper_directory_of(site));
   const Fit fit = judge(asked, here, *here.reported_at);
   if (!fit.fits()) return in_the_way(fit.reasons.front().text);
   Result<std::vector<posix::Fd>> locks =
@@ -342,7 +342,7 @@ DeviceTry take_allocated(const AttemptOrder& order, const AttemptSite& site,
   for (const DeviceClaim& claim : order.allocation.devices) {
     const Accelerator* device = find_device(site.offer.accelerators, claim.device);
     if (device == nullptr) return in_the_way("a device that is no longer present on this machine");
-    const std::vector<DeviceHold> holds = ledger.holds({*device});
+    const std::vector<DeviceHold> holds = ledger.obstacles({*device}, keeper_directory_of(site));
     const std::string holder = obstacle_of(claim, site, *device, holds);
     if (!holder.empty()) return in_the_way(device->id + ", which is in use by " + holder);
     Result<std::vector<posix::Fd>> locks =

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <cstdio>
 #include <optional>
@@ -149,8 +150,14 @@ bool name_foreign_hold(const std::string& bytes, uid_t user, std::string_view ke
   return true;
 }
 
-std::string encode_hold(const DeviceHold& hold, std::string_view keeper) {
+bool is_claim_record(const std::string& bytes) {
+  const Result<posix::Record> record = posix::Record::decode(bytes);
+  return record.ok() && record.value().number("claim") == 1;
+}
+
+std::string encode_hold(const DeviceHold& hold, std::string_view keeper, bool is_claim = false) {
   posix::Record record;
+  if (is_claim) record.add("claim", std::int64_t{1});
   record.add("holder", hold.holder);
   record.add("slice", hold.slice);
   if (hold.since) record.add("since_ms", hold.since->since_epoch_ms);
@@ -163,8 +170,9 @@ std::string encode_hold(const DeviceHold& hold, std::string_view keeper) {
 }
 
 // Locked before it gets its name: a file that can be seen unlocked is taken for a leftover.
-Result<posix::Fd> write_hold(int folder, const DeviceHold& hold, std::string_view keeper) {
-  static int made = 0;
+Result<posix::Fd> write_hold(int folder, const DeviceHold& hold, std::string_view keeper,
+                             bool is_claim = false) {
+  static std::atomic<int> made = 0;
   // Not a name that an earlier process of this number can have left.
   const std::int64_t since_ms = hold.since ? hold.since->since_epoch_ms : 0;
   const std::string name =
@@ -180,7 +188,8 @@ Result<posix::Fd> write_hold(int folder, const DeviceHold& hold, std::string_vie
       (::fchmod(file.get(), 01644) != 0 && ::fchmod(file.get(), 0644) != 0)) {
     return posix::io_error("cannot lock a device lock file");
   }
-  if (Status written = posix::write_all(file.get(), encode_hold(hold, keeper)); !written.ok()) {
+  if (Status written = posix::write_all(file.get(), encode_hold(hold, keeper, is_claim));
+      !written.ok()) {
     ::unlinkat(folder, hidden.c_str(), 0);
     return Error{written.error().code, "device lock file: " + written.error().message};
   }
@@ -243,14 +252,22 @@ Result<posix::Fd> DeviceLedger::begin_placing() const {
   return posix::io_error("cannot acquire the device assignment lock");
 }
 
-std::vector<DeviceHold> DeviceLedger::holds(const std::vector<Accelerator>& devices,
-                                            std::string_view except_keeper) const {
+struct DeviceLedger::Entry {
+  DeviceHold hold;
+  std::string bytes;
+  uid_t user = 0;
+  bool is_claim = false;
+};
+
+std::vector<DeviceLedger::Entry> DeviceLedger::entries(const std::vector<Accelerator>& devices,
+                                                       bool counts_all_claims) const {
   std::vector<posix::Fd> users;
   for (const LockFolder& in : lock_folders_)
     for (const std::string& name : names_with(in.folder.get(), ledger_prefix))
       users.emplace_back(::openat(in.folder.get(), name.c_str(), ledger_flags));
-  std::vector<DeviceHold> held;
+  std::vector<Entry> all;
   for (const Accelerator& device : devices) {
+    std::vector<Entry> found;
     for (const posix::Fd& user : users) {
       const posix::Fd folder(::openat(user.get(), folder_name(device).c_str(), ledger_flags));
       if (!folder.valid()) continue;  // has never held it
@@ -258,14 +275,63 @@ std::vector<DeviceHold> DeviceLedger::holds(const std::vector<Accelerator>& devi
         const posix::Fd file = open_hold(folder.get(), name);
         if (!file.valid()) continue;
         const std::string bytes = read_hold_file(file.get());
-        DeviceHold hold = decode_hold(bytes, device);
-        if (except_keeper.empty() ||
-            name_foreign_hold(bytes, owner_of(file.get()), except_keeper, hold))
-          held.push_back(std::move(hold));
+        found.push_back(
+            {decode_hold(bytes, device), bytes, owner_of(file.get()), is_claim_record(bytes)});
+        if (found.back().is_claim) found.back().hold.shared_memory_bytes.reset();
       }
     }
+    // A holder may need more of its card in order to finish, so a claim must not get in its way.
+    for (const Entry& entry : found) {
+      const auto holds_same = [&](const Entry& other) {
+        return !other.is_claim &&
+               (other.hold.slice.empty() || other.hold.slice == entry.hold.slice);
+      };
+      if (!entry.is_claim || counts_all_claims || std::ranges::none_of(found, holds_same))
+        all.push_back(entry);
+    }
   }
+  return all;
+}
+
+std::vector<DeviceHold> DeviceLedger::holds(const std::vector<Accelerator>& devices,
+                                            std::string_view except_keeper) const {
+  std::vector<DeviceHold> held;
+  for (Entry& entry : entries(devices, false))
+    if (except_keeper.empty() ||
+        name_foreign_hold(entry.bytes, entry.user, except_keeper, entry.hold))
+      held.push_back(std::move(entry.hold));
   return held;
+}
+
+std::vector<DeviceHold> DeviceLedger::obstacles(const std::vector<Accelerator>& devices,
+                                                std::string_view keeper) const {
+  std::vector<DeviceHold> held;
+  for (Entry& entry : entries(devices, false))
+    if (!entry.is_claim || name_foreign_hold(entry.bytes, entry.user, keeper, entry.hold))
+      held.push_back(std::move(entry.hold));
+  return held;
+}
+
+Result<posix::Fd> DeviceLedger::claim_turn(const Accelerator& device, const std::string& slice,
+                                           const std::string& holder,
+                                           std::string_view keeper) const {
+  const auto count_claims = [&] {
+    return std::ranges::count_if(entries({device}, true), &Entry::is_claim);
+  };
+  const Error taken{Code::busy, "another cluster has the next turn"};
+  if (count_claims() > 0) return taken;
+  const Result<posix::Fd> own = own_folder();
+  const Result<posix::Fd> folder =
+      own.ok() ? open_holds_folder(own.value().get(), folder_name(device)) : own.error();
+  if (!folder.ok()) return folder.error();
+  DeviceHold claim;
+  claim.holder = holder;
+  claim.slice = slice;
+  // Earlier releases take a claim for a hold. As a share, it does not stop their other shares.
+  claim.shared_memory_bytes = 1;
+  Result<posix::Fd> lock = write_hold(folder.value().get(), claim, keeper, true);
+  if (lock.ok() && count_claims() > 1) return taken;
+  return lock;
 }
 
 Result<std::vector<posix::Fd>> DeviceLedger::take(const Placement& placement,
@@ -295,7 +361,7 @@ Result<std::vector<posix::Fd>> DeviceLedger::take(const Placement& placement,
   }
   // No lock keeps other users from placing at the same time, since each could hold that for ever.
   // Of two that take at once both see the other here, or the later one does.
-  for (const DeviceHold& hold : holds(taken)) {
+  for (const DeviceHold& hold : obstacles(taken, keeper)) {
     const auto same = std::find(expected.begin(), expected.end(), hold);
     if (same == expected.end()) return Error{Code::busy, std::string(other_places)};
     expected.erase(same);

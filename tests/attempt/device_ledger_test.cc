@@ -499,4 +499,24 @@ TEST_CASE("a device without a UUID is known by its number, and a slash in a name
   CHECK(std::filesystem::exists(folder.own_folder() + "/..-..-GPU.d"));
 }
 
+TEST_CASE("a claim stops other keepers once the device has no holder") {
+  const LockFolder folder;
+  const DeviceLedger ledger = open_ledger(folder.path());
+  std::vector<Fd> locks = take(ledger, placement_on({0}), "job 1");
+  {
+    const Result<Fd> claim = ledger.claim_turn(cards(1)[0], "", "waiting job 2", "/b");
+    REQUIRE(claim.ok());
+    CHECK_FALSE(ledger.claim_turn(cards(1)[0], "", "waiting job 3", "/c").ok());
+    CHECK(ledger.obstacles(cards(1), "/a").size() == 1);
+    locks.clear();
+    const std::vector<DeviceHold> obstacles = ledger.obstacles(cards(1), "/a");
+    REQUIRE(obstacles.size() == 1);
+    CHECK(obstacles[0].holder.starts_with("waiting job 2 of "));
+    CHECK_FALSE(obstacles[0].shared_memory_bytes.has_value());
+    CHECK(ledger.obstacles(cards(1), "/b").empty());
+    CHECK(ledger.take(placement_on({0}), cards(1), job("job 2"), {}, "/b").ok());
+  }
+  CHECK(ledger.obstacles(cards(1), "/a").empty());
+}
+
 }  // TEST_SUITE("device ledger")

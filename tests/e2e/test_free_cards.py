@@ -1,4 +1,7 @@
 """Simulated cards that look free and are not, or look used and are free."""
+from contextlib import suppress
+from pathlib import Path
+
 import pytest
 from cluster import Cluster
 from conftest import eventually
@@ -24,6 +27,13 @@ def await_card(node, key, value):
     eventually(lambda: [card[key] for card in node.peers()[node.name]["devices"]] == [value], 30)
 
 
+def lock_files(uuid):
+    for directory in ("/run/lock", "/tmp"):
+        for path in Path(directory).glob(f"gpl-devices.*/{uuid}.d/*"):
+            with suppress(FileNotFoundError):
+                yield path.read_bytes()
+
+
 def test_jobs_avoid_a_card_that_another_cluster_holds(gpl, run, cluster):
     first = add_gpu_node(cluster, 2)
     gate = Gate(first.place)
@@ -41,6 +51,27 @@ def test_jobs_avoid_a_card_that_another_cluster_holds(gpl, run, cluster):
         assert b"in another cluster" in b" ".join(second("explain", str(job)).stdout.split())
         gate.open()
         ok(second, "wait", job)
+
+
+def test_a_job_gets_the_next_turn_on_a_card_that_another_cluster_keeps_busy(gpl, run, cluster):
+    first = add_gpu_node(cluster, 1)
+    gate, order = Gate(first.place), run.base / "order"
+    first.submit("--gpus", "1", "--", "sh", "-c", gate.wait)
+    later = [first.submit("--gpus", "1", "--", "sh", "-c", f"echo first >> {order}; sleep 0.5") for _ in range(2)]
+    (run.base / "b").mkdir()
+    with Cluster(gpl, run.base / "b", 0) as other:
+        second = gpu_node(other, 1)
+        second.gpus.case = first.gpus.case
+        second.gpus.write()
+        other.add(node=second)
+        eventually(lambda: "in another cluster" in ok(second, "top"), 30)
+        job = second.submit("--gpus", "1", "--", "sh", "-c", f"echo second >> {order}")
+        card = first.gpus.case["gpus"][0]["uuid"]
+        eventually(lambda: any(b"waiting job" in data for data in lock_files(card)), 30)
+        gate.open()
+        ok(second, "wait", job)
+        ok(first, "wait", *later)
+    assert order.read_text().split() == ["second", "first", "first"]
 
 
 def test_jobs_avoid_a_card_that_a_local_run_holds(cluster):

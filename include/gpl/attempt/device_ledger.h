@@ -37,6 +37,14 @@ class DeviceLedger {
   /// directory, that keeper's holds are left out, and each holder's name includes its origin.
   std::vector<DeviceHold> holds(const std::vector<Accelerator>& devices,
                                 std::string_view except_keeper = {}) const;
+  /// The holds that a job of `keeper` must respect: all except that keeper's claims.
+  std::vector<DeviceHold> obstacles(const std::vector<Accelerator>& devices,
+                                    std::string_view keeper) const;
+
+  /// Claims the next turn on a device or slice for `keeper`, while the result is open. Whenever
+  /// nobody holds it, the claim counts as a hold. Code::busy if the device has a claim already.
+  Result<posix::Fd> claim_turn(const Accelerator& device, const std::string& slice,
+                               const std::string& holder, std::string_view keeper) const;
 
   /// Takes what `placement` says: one locked descriptor a device, to be given to the guard. Call
   /// between begin_placing and its end. `who` fills the hold's words: holder, since, ends_by.
@@ -62,8 +70,11 @@ class DeviceLedger {
     std::string path;
     posix::Fd folder;
   };
+  struct Entry;
   explicit DeviceLedger(std::vector<LockFolder> folders) : lock_folders_(std::move(folders)) {}
   Result<posix::Fd> own_folder() const;
+  /// The locked files of `devices`. `counts_all_claims`: also the claims on what somebody holds.
+  std::vector<Entry> entries(const std::vector<Accelerator>& devices, bool counts_all_claims) const;
 
   std::vector<LockFolder> lock_folders_;  ///< at least one
 };

@@ -5,6 +5,7 @@
 
 #include "gpl/config/job_environment.h"
 #include "gpl/core/text.h"
+#include "gpl/posix/clock.h"
 
 namespace gpl::peer {
 namespace {
@@ -253,17 +254,24 @@ void LiveCards::take(const probe::GpuReadings& readings) {
 /// Finds out who uses the cards, and only then passes the samples on. Reservations are also read
 /// between samples, so that short local runs are noticed.
 void LiveCards::attribute(Samples samples, const probe::GpuReadings& readings) {
-  if (watched_.empty() || std::exchange(is_attributing_, true)) return;
+  if (is_attributing_ || (watched_.empty() && turns_->empty())) return;
+  is_attributing_ = true;
+  CardTurns::Demand demand{.waiters = {}, .assigned = assigned_};
+  if (const ClusterState* state = deps_.replicated.known_state();
+      state != nullptr && (!foreign_holds_.empty() || !turns_->empty()))
+    demand.waiters = find_card_waiters(*state, deps_.local.identity.peer, posix::wall_clock());
   deps_.pool.ask(
       ticket_,
       [cards = watched_, samples = std::move(samples), processes = readings.processes,
-       directory = deps_.local.state_folder]() mutable {
+       directory = deps_.local.state_folder, turns = turns_, demand = std::move(demand),
+       now = deps_.local.loop.now()]() mutable {
         for (auto& [device, sample] : samples) {
           sample.foreign_bytes = foreign_gpu_bytes(processes[device]);
           sample.lists_processes = can_attribute(processes[device]);
         }
         Attributed found{std::move(samples), ReservedCards(cards)};
         if (!found.reserved.empty()) found.foreign_holds = find_foreign_holds(cards, directory);
+        turns->update(cards, demand, found.foreign_holds, directory, now);
         return found;
       },
       [this](const Attributed& found) {

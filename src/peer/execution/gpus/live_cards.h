@@ -21,6 +21,7 @@
 #include "peer/cluster/replicated_state.h"
 #include "peer/execution/gpus/card_file.h"
 #include "peer/execution/gpus/card_inventory.h"
+#include "peer/execution/gpus/card_turns.h"
 #include "peer/execution/gpus/card_users.h"
 #include "peer/execution/gpus/probe_schedule.h"
 
@@ -128,6 +129,8 @@ class LiveCards {
   std::set<std::string> assigned_;
   ForeignHoldFilter hold_filter_;
   ForeignHolds foreign_holds_;
+  /// Used on the pool while `is_attributing_`.
+  std::shared_ptr<CardTurns> turns_ = std::make_shared<CardTurns>();
   std::vector<Accelerator> published_;
   std::vector<ProbeProblem> problems_;
   std::string failure_;  ///< of NVIDIA's driver, at the last probe
