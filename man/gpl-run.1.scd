@@ -890,7 +890,7 @@ uv builds any other local package into the environment.
 
 A new environment is built when one of these changes: the lock file, the selection, the
 *tool.uv* tables, _.python-version_, the entry points, an editable package's _pyproject.toml_,
-_setup.py_, _setup.cfg_ or a file in its *cache-keys*, a local package that uv builds, or
+_setup.py_, _setup.cfg_ or a file or variable in its *cache-keys*, a local package that uv builds, or
 the job's *UV_PYTHON* and *UV_NO_* variables. If uv has to build a package, the job's compiler settings
 count too, such as *CC*, *CFLAGS*, *CMAKE_ARGS*, *CUDA_HOME*, *FORCE_CUDA* and *TORCH_CUDA_ARCH_LIST*.
 uv then bypasses its own cache. An environment that no job uses can be evicted, and is built again.

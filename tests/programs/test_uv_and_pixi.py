@@ -93,8 +93,9 @@ def test_uv_run_after_a_changed_url_of_a_wheel(laptop):
 
 BACKEND = """import os, zipfile
 def build_editable(directory, config_settings=None, metadata_directory=None):
+    setting = os.environ.get("FORCE_CUDA", os.environ.get("OTHER", ""))
     with zipfile.ZipFile(f"{directory}/p-1-py3-none-any.whl", "w") as wheel:
-        wheel.writestr("built.py", f"print({open('src/lib.rs').read()}{os.environ.get('FORCE_CUDA', '')})")
+        wheel.writestr("built.py", f"print({open('src/lib.rs').read()}{setting})")
         wheel.writestr("p-1.dist-info/METADATA", "Metadata-Version: 2.1\\nName: p\\nVersion: 1\\n")
         wheel.writestr("p-1.dist-info/WHEEL", "Wheel-Version: 1.0\\nRoot-Is-Purelib: true\\nTag: py3-none-any\\n")
         wheel.writestr("p-1.dist-info/RECORD", "")
@@ -107,13 +108,17 @@ def test_a_compiled_project_is_built_again_after_an_edit_or_gets_a_warning(lapto
         requires = []
         build-backend = "backend"
         backend-path = ["."]""", 'cache-keys = ["pyproject.toml", {file = "src/**/*.{c,rs}"}, {env = "OTHER"}]')
-    write_files(laptop.work, {"backend.py": BACKEND})
+    write_files(laptop.work, {"backend.py": BACKEND, ".gitignore": "src/generated.c\n"})
     locked = "gpl run --on lab1 --environment uv.lock"
     for text in ("1", "22"):
         write_files(laptop.work, {"src/lib.rs": text})
         assert compare(laptop, f"uv lock && {locked}", "uv run -m built") == f"{text}\n"
     assert shell(laptop, f"{locked} --env FORCE_CUDA=1 -- uv run -m built") == "221\n"
+    assert shell(laptop, f"{locked} --env OTHER=5 -- uv run -m built") == "225\n"
     assert shell(laptop, "gpl run -- uv run -m built 2>&1") == "22\n"
+    write_files(laptop.work, {"src/generated.c": ""})
+    assert "p was built before src/generated.c changed" in shell(laptop, "gpl run -- uv run -m built 2>&1")
+    (laptop.work / "src/generated.c").unlink()
     write_files(laptop.work, {"src/lib.rs": "3"})
     assert "p was built before src/lib.rs changed" in shell(laptop, "gpl run -- uv run -m built 2>&1")
 

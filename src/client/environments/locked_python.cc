@@ -3,7 +3,9 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <chrono>
 #include <filesystem>
+#include <set>
 
 #include "client/environments/project_python.h"
 #include "client/environments/python_files.h"
@@ -187,35 +189,75 @@ Status check_locked_frameworks(const Requirement& requirement, const probe::Lock
   return success();
 }
 
-/// The files of a local package that its build may read. For an editable one, these are the files
-/// that its tool.uv.cache-keys names, whose change makes uv build it again.
-Result<std::vector<artifact::Entry>> build_inputs(const std::filesystem::path& directory,
-                                                  bool is_editable) {
-  std::vector<std::string> globs;
-  artifact::SelectionOptions options;
-  if (is_editable) {
-    const auto file = probe::TomlTable::parse(
-        probe::read_toml_file(directory / "pyproject.toml").value_or(""), "pyproject.toml");
-    if (const auto uv = file.ok() ? file.value().subtable({"tool", "uv"}) : std::nullopt)
-      globs = uv->strings_or_fields("cache-keys", "file");
-    if (globs.empty()) return std::vector<artifact::Entry>();
+/// A build in a local run writes these.
+bool is_build_product(const std::string& path) {
+  return path.starts_with("build/") || path.find(".egg-info/") != std::string::npos ||
+         path.ends_with(".pyc");
+}
+
+std::string file_stamp(const std::string& path, std::uint64_t size_bytes, std::int64_t mtime) {
+  return path + " " + std::to_string(size_bytes) + " " + std::to_string(mtime) + "\n";
+}
+
+/// The entries of a package's tool.uv.cache-keys that have this field, and its plain strings.
+std::vector<std::string> cache_keys(const std::filesystem::path& directory,
+                                    std::string_view field) {
+  const auto file = probe::TomlTable::parse(
+      probe::read_toml_file(directory / "pyproject.toml").value_or(""), "pyproject.toml");
+  const auto uv = file.ok() ? file.value().subtable({"tool", "uv"}) : std::nullopt;
+  return uv ? uv->strings_or_fields("cache-keys", field) : std::vector<std::string>();
+}
+
+/// The files whose change makes uv build an editable package again, relative to it. They may be
+/// outside it, or ignored by git. A wildcard does not enter hidden directories, such as .venv.
+std::set<std::string> cache_key_files(const std::filesystem::path& directory) {
+  namespace fs = std::filesystem;
+  std::set<std::string> files;
+  for (std::string& glob : cache_keys(directory, "file")) {
     // Our patterns have no alternatives, and a wildcard only matches more.
-    for (std::string& glob : globs)
-      for (std::size_t open = glob.find('{'); glob.find('}', open) != glob.npos;
-           open = glob.find('{'))
-        glob.replace(open, glob.find('}', open) - open + 1, "*");
-    options.is_exempt = [](const artifact::Entry&) { return true; };
+    for (std::size_t open = glob.find('{'); glob.find('}', open) != glob.npos;
+         open = glob.find('{'))
+      glob.replace(open, glob.find('}', open) - open + 1, "*");
+    std::error_code failure;
+    const std::size_t wildcard = glob.find_first_of("*?[");
+    if (wildcard == glob.npos) {
+      if (fs::is_regular_file(directory / glob, failure)) files.insert(glob);
+      continue;
+    }
+    const std::string prefix = glob.substr(0, glob.rfind('/', wildcard) + 1);
+    const artifact::PathPatterns rest({glob.substr(prefix.size())});
+    const fs::path root = directory / prefix;
+    for (fs::recursive_directory_iterator at(root, fs::directory_options::skip_permission_denied,
+                                             failure);
+         !failure && at != fs::end(at); at.increment(failure)) {
+      if (at->path().filename().native().starts_with('.')) at.disable_recursion_pending();
+      const std::string path = at->path().native().substr(root.native().size());
+      if (std::error_code vanished;
+          rest.matches(path) && at->is_regular_file(vanished) && !is_build_product(prefix + path))
+        files.insert(prefix + path);
+    }
   }
-  Result<artifact::Selection> files = artifact::select(directory, options);
-  if (!files.ok()) return files.error();
-  const artifact::PathPatterns named(globs);
-  std::erase_if(files.value().entries, [&](const artifact::Entry& file) {
-    // A build in a local run writes the last three.
-    return file.type != artifact::EntryType::file || (is_editable && !named.matches(file.path)) ||
-           file.path.starts_with("build/") || file.path.find(".egg-info/") != std::string::npos ||
-           file.path.ends_with(".pyc");
-  });
-  return std::move(files.value().entries);
+  return files;
+}
+
+/// Returns a text that changes whenever uv would install an editable package again.
+std::string editable_stamps(const std::filesystem::path& directory, const JobSpec& spec) {
+  std::string stamps;
+  for (const char* name : {"pyproject.toml", "setup.py", "setup.cfg"})
+    stamps += probe::read_toml_file(directory / name).value_or("");
+  for (const std::string& path : cache_key_files(directory)) {
+    std::error_code vanished;
+    const auto written_at = std::filesystem::last_write_time(directory / path, vanished);
+    stamps += file_stamp(
+        path, std::filesystem::file_size(directory / path, vanished),
+        std::chrono::duration_cast<std::chrono::nanoseconds>(written_at.time_since_epoch())
+            .count());
+  }
+  const std::vector<std::string> variables = cache_keys(directory, "env");
+  for (const auto& [name, value] : spec.env)
+    if (std::ranges::count(variables, name) > 0)
+      stamps.append(name).append("=").append(value).append("\n");
+  return stamps;
 }
 
 /// Checks that the job has the lock file's local packages. Returns a text that changes with the
@@ -239,19 +281,15 @@ Result<std::string> take_local_packages(SubmissionRequest& request, const probe:
     if (package.source != probe::LockedPackage::Source::none)
       request.locked_packages.push_back(path);
     stage_project_file(request, attempt::path_in_job(locked, package.path + "/pyproject.toml"));
-    const bool is_editable =
-        package.source == probe::LockedPackage::Source::editable && !uses_pixi(locked);
-    if (!is_editable && package.source != probe::LockedPackage::Source::directory) continue;
     const std::filesystem::path directory = std::filesystem::path(request.source) / path;
-    // uv installs an editable package again when one of these changes.
-    if (is_editable)
-      for (const char* name : {"pyproject.toml", "setup.py", "setup.cfg"})
-        stamps += probe::read_toml_file(directory / name).value_or("");
-    const auto files = build_inputs(directory, is_editable);
+    if (package.source == probe::LockedPackage::Source::editable && !uses_pixi(locked))
+      stamps += editable_stamps(directory, request.job.spec);
+    if (package.source != probe::LockedPackage::Source::directory) continue;
+    const Result<artifact::Selection> files = artifact::select(directory, {});
     if (!files.ok()) return files.error();
-    for (const artifact::Entry& file : files.value())
-      stamps += file.path + " " + std::to_string(file.size_bytes) + " " +
-                std::to_string(file.mtime_ns) + "\n";
+    for (const artifact::Entry& file : files.value().entries)
+      if (file.type == artifact::EntryType::file && !is_build_product(file.path))
+        stamps += file_stamp(file.path, file.size_bytes, file.mtime_ns);
   }
   return stamps;
 }
@@ -305,14 +343,14 @@ std::string find_outdated_build(const SubmissionRequest& request, const probe::L
   for (const probe::LockedPackage& package : lock.packages) {
     if (package.source != probe::LockedPackage::Source::editable) continue;
     const std::filesystem::path directory = project / package.path;
-    const std::vector<artifact::Entry> files = build_inputs(directory, true).value_or({});
+    const std::set<std::string> files = cache_key_files(directory);
     const auto installed =
         files.empty() ? std::nullopt : probe::installed_at(*request.python, package.name);
     if (!installed) continue;
-    for (const artifact::Entry& file : files)
+    for (const std::string& file : files)
       if (std::error_code vanished;
-          std::filesystem::last_write_time(directory / file.path, vanished) > *installed)
-        return package.name + " was built before " + file.path + " changed";
+          std::filesystem::last_write_time(directory / file, vanished) > *installed)
+        return package.name + " was built before " + file + " changed";
   }
   return "";
 }
