@@ -208,16 +208,31 @@ std::vector<std::string> cache_keys(const std::filesystem::path& directory,
   return uv ? uv->strings_or_fields("cache-keys", field) : std::vector<std::string>();
 }
 
+/// Replaces each glob with alternatives, as in "*.{c,h}", by one glob for each of them.
+std::vector<std::string> expand_alternatives(std::vector<std::string> globs) {
+  constexpr std::size_t max_globs = 1024;
+  std::vector<std::string> expanded;
+  while (!globs.empty() && expanded.size() < max_globs) {
+    const std::string glob = std::move(globs.back());
+    globs.pop_back();
+    const std::size_t close = glob.find('}');
+    const std::size_t open = close != glob.npos ? glob.rfind('{', close) : glob.npos;
+    if (open == glob.npos)
+      expanded.push_back(glob.starts_with("./") ? glob.substr(2) : glob);
+    else
+      for (const std::string_view each :
+           split(std::string_view(glob).substr(open + 1, close - open - 1), ','))
+        globs.push_back(glob.substr(0, open).append(each).append(glob, close + 1));
+  }
+  return expanded;
+}
+
 /// The files whose change makes uv build an editable package again, relative to it. They may be
 /// outside it, or ignored by git. A wildcard does not enter hidden directories, such as .venv.
 std::set<std::string> cache_key_files(const std::filesystem::path& directory) {
   namespace fs = std::filesystem;
   std::set<std::string> files;
-  for (std::string& glob : cache_keys(directory, "file")) {
-    // Our patterns have no alternatives, and a wildcard only matches more.
-    for (std::size_t open = glob.find('{'); glob.find('}', open) != glob.npos;
-         open = glob.find('{'))
-      glob.replace(open, glob.find('}', open) - open + 1, "*");
+  for (const std::string& glob : expand_alternatives(cache_keys(directory, "file"))) {
     std::error_code failure;
     const std::size_t wildcard = glob.find_first_of("*?[");
     if (wildcard == glob.npos) {
@@ -227,10 +242,14 @@ std::set<std::string> cache_key_files(const std::filesystem::path& directory) {
     const std::string prefix = glob.substr(0, glob.rfind('/', wildcard) + 1);
     const artifact::PathPatterns rest({glob.substr(prefix.size())});
     const fs::path root = directory / prefix;
+    const bool is_recursive = glob.find("**") != glob.npos;
+    const auto max_depth = std::ranges::count(glob.substr(prefix.size()), '/');
     for (fs::recursive_directory_iterator at(root, fs::directory_options::skip_permission_denied,
                                              failure);
          !failure && at != fs::end(at); at.increment(failure)) {
-      if (at->path().filename().native().starts_with('.')) at.disable_recursion_pending();
+      if (at->path().filename().native().starts_with('.') ||
+          (!is_recursive && at.depth() >= max_depth))
+        at.disable_recursion_pending();
       const std::string path = at->path().native().substr(root.native().size());
       if (std::error_code vanished;
           rest.matches(path) && at->is_regular_file(vanished) && !is_build_product(prefix + path))
