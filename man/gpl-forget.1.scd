@@ -23,9 +23,10 @@ _JOB_ has the same forms as in *gpl-get*(1). *all* skips jobs that have not ende
 
 *--everything*
 	Also delete the jobs' logs, and their staged input files unless another job uses them.
-	*gpl logs* and *gpl rerun --as-it-was* then fail for these jobs. In a cluster of more
-	than 16 machines, those that neither ran a job nor keep a copy for it are not asked to
-	clear their caches.
+	*gpl logs* and *gpl rerun --as-it-was* then fail for these jobs. An interrupted upload may have
+	to start again afterwards. A machine that neither ran a job nor keeps a copy for it may
+	have cached its inputs. It deletes them too, unless it is unreachable, runs 0.3.0 or is in a
+	cluster of more than 16 machines.
 
 *--everyone*
 	Make *last* and *all* include other users' jobs.
