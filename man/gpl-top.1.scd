@@ -32,8 +32,8 @@ table of peers shows reservations, not measurements.
 A card that a local run or another cluster on the machine has held for 2 seconds shows that
 holder, such as "job 38 of ana in another cluster". Jobs are scheduled around it. Both need
 feature level 5. Clusters that have jobs for the same card take turns, of one job or 10
-seconds. Cards are not collected for a job that needs several, and shares that overlap do not
-give way.
+seconds. Cards are not collected for a job that needs several. Overlapping shares do not give
+way, and neither does a Python interpreter that keeps getting calls.
 
 *busy* is a card of which programs outside gpl hold more than half the memory. *faulty*,
 *unavailable* and *drained* cards take no new jobs; see *gpl-status*(1). The reasons for the

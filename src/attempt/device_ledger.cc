@@ -9,9 +9,11 @@
 #include <atomic>
 #include <cerrno>
 #include <cstdio>
+#include <cstdlib>
 #include <optional>
 
 #include "gpl/core/text.h"
+#include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/file_system.h"
@@ -155,6 +157,16 @@ bool is_claim_record(const std::string& bytes) {
   return record.ok() && record.value().number("claim") == 1;
 }
 
+/// Returns nothing if the claim has lapsed, as that of a stopped worker does.
+std::optional<Instant> claim_renewed_at(int file) {
+  constexpr std::int64_t max_age_ms = 15'000;
+  struct stat status;
+  if (::fstat(file, &status) != 0) return std::nullopt;
+  const std::int64_t renewed_ms = posix::mtime_ns(status) / 1'000'000;
+  if (std::abs(posix::wall_clock().since_epoch_ms - renewed_ms) > max_age_ms) return std::nullopt;
+  return Instant{renewed_ms};
+}
+
 std::string encode_hold(const DeviceHold& hold, std::string_view keeper, bool is_claim = false) {
   posix::Record record;
   if (is_claim) record.add("claim", std::int64_t{1});
@@ -275,9 +287,13 @@ std::vector<DeviceLedger::Entry> DeviceLedger::entries(const std::vector<Acceler
         const posix::Fd file = open_hold(folder.get(), name);
         if (!file.valid()) continue;
         const std::string bytes = read_hold_file(file.get());
-        found.push_back(
-            {decode_hold(bytes, device), bytes, owner_of(file.get()), is_claim_record(bytes)});
-        if (found.back().is_claim) found.back().hold.shared_memory_bytes.reset();
+        Entry entry{decode_hold(bytes, device), bytes, owner_of(file.get()),
+                    is_claim_record(bytes)};
+        if (entry.is_claim) {
+          entry.hold.shared_memory_bytes.reset();
+          entry.hold.since = claim_renewed_at(file.get());
+        }
+        if (!entry.is_claim || entry.hold.since) found.push_back(std::move(entry));
       }
     }
     // A holder may need more of its card in order to finish, so a claim must not get in its way.

@@ -515,6 +515,10 @@ TEST_CASE("a claim stops other keepers once the device has no holder") {
     CHECK_FALSE(obstacles[0].shared_memory_bytes.has_value());
     CHECK(ledger.obstacles(cards(1), "/b").empty());
     CHECK(ledger.take(placement_on({0}), cards(1), job("job 2"), {}, "/b").ok());
+    const std::array<timespec, 2> long_ago{timespec{1, 0}, timespec{1, 0}};
+    REQUIRE(::futimens(claim.value().get(), long_ago.data()) == 0);
+    CHECK(ledger.obstacles(cards(1), "/a").empty());
+    REQUIRE(::futimens(claim.value().get(), nullptr) == 0);
   }
   CHECK(ledger.obstacles(cards(1), "/a").empty());
 }

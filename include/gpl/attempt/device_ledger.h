@@ -41,8 +41,9 @@ class DeviceLedger {
   std::vector<DeviceHold> obstacles(const std::vector<Accelerator>& devices,
                                     std::string_view keeper) const;
 
-  /// Claims the next turn on a device or slice for `keeper`, while the result is open. Whenever
-  /// nobody holds it, the claim counts as a hold. Code::busy if the device has a claim already.
+  /// Claims the next turn on a device or slice for `keeper`, while the result is open and has
+  /// been touched within 15 seconds. Whenever nobody holds the device, the claim counts as a hold.
+  /// Code::busy if the device has a claim already.
   Result<posix::Fd> claim_turn(const Accelerator& device, const std::string& slice,
                                const std::string& holder, std::string_view keeper) const;
 

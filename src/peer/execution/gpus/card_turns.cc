@@ -1,5 +1,7 @@
 #include "peer/execution/gpus/card_turns.h"
 
+#include <sys/stat.h>
+
 #include <algorithm>
 #include <filesystem>
 #include <system_error>
@@ -15,26 +17,30 @@
 namespace gpl::peer {
 namespace {
 
-constexpr std::size_t max_card_waiters = 256;
+constexpr std::size_t max_scanned_jobs = 4096;
+constexpr std::size_t max_card_waiters = 64;
 /// Covers the scheduler's reaction, and lets short jobs share the cost of a handover.
 constexpr Duration card_turn_length = seconds(10);
+/// The keeper locks a card only once the job's files are ready.
+constexpr Duration max_staging_turn = seconds(600);
 /// Limits the idle time that a job causes if the scheduler does not start it after all.
 constexpr Duration pause_after_unused_turn = seconds(300);
 
 /// Any of the cards that suit the job may be the first to become free.
-void add_card_waiter(const JobRecord& job, PeerView view, Instant now, CardWaiters& waiters) {
+void add_card_waiter(const JobRecord& job, PeerView view, Instant now, CardDemand& demand) {
   const Requirement asked = asked_in_cluster(job.description->requirement);
   for (Fit fit = judge(asked, view, now); fit.placement && !fit.placement->devices.empty();
        fit = judge(asked, view, now))
     for (const DeviceChoice& choice : fit.placement->devices) {
-      waiters.try_emplace(device_id(choice.kind, choice.index), CardWaiter{job.id, choice.slice});
+      demand.waiters.try_emplace(device_id(choice.kind, choice.index),
+                                 CardDemand::Waiter{job.id, choice.slice});
       DeviceHold& hold = view.holds.emplace_back();
       hold.kind = choice.kind;
       hold.index = choice.index;
     }
 }
 
-Result<posix::Fd> claim_card_turn(const Accelerator& card, const CardWaiter& waiter,
+Result<posix::Fd> claim_card_turn(const Accelerator& card, const CardDemand::Waiter& waiter,
                                   const std::string& keeper) {
   std::error_code failure;
   const std::string real_path = std::filesystem::canonical(keeper, failure);
@@ -45,45 +51,75 @@ Result<posix::Fd> claim_card_turn(const Accelerator& card, const CardWaiter& wai
                                    real_path);
 }
 
-}  // namespace
-
-CardWaiters find_card_waiters(const ClusterState& state, PeerId peer, Instant now) {
-  CardWaiters waiters;
-  const PeerRecord* record = state.find_peer(peer);
-  if (record == nullptr || state.queues().empty()) return waiters;
-  PeerView view = state.view_of(peer);
-  for (Accelerator& card : view.accelerators) card.foreign_holds->clear();
-  for (const JobId id : queue_order(state, now, max_card_waiters)) {
-    const JobRecord& job = *state.find_job(id);
-    if (job.description->requirement.gpus > 0 && !awaits_builds(state, job) &&
-        !lacks_paths(record->offer, job) && format_quota_wait(state, job).empty())
-      add_card_waiter(job, view, now, waiters);
-    if (waiters.size() == view.accelerators.size()) break;
-  }
-  return waiters;
+bool is_held_by_others(const ForeignHolds& held, const std::string& device,
+                       const std::string& slice) {
+  const auto holds = held.find(device);
+  return holds != held.end() && std::ranges::any_of(holds->second, [&](const DeviceHold& hold) {
+           return hold.slice.empty() || hold.slice == slice;
+         });
 }
 
-void CardTurns::update(const std::vector<Accelerator>& cards, const Demand& demand,
+}  // namespace
+
+CardDemand find_card_demand(const ClusterState& state, PeerId peer, Instant now) {
+  CardDemand demand;
+  const PeerRecord* record = state.find_peer(peer);
+  // The keeper of an earlier release would wait for its own cluster's claim.
+  if (record == nullptr || *record->offer.retiring_keeper) return demand;
+  for (const AttemptId id : state.placed_on(peer))
+    for (const PlacedTasks& placed = *state.find_placed(id);
+         const DeviceClaim& claim : placed.allocation.devices) {
+      auto& staging = demand.assigned[device_id(claim.device.kind, claim.device.index)];
+      if (!placed.begun) staging.insert(id);
+    }
+  if (state.queues().empty()) return demand;
+  PeerView view = state.view_of(peer);
+  for (Accelerator& card : view.accelerators) card.foreign_holds->clear();
+  const Requirement* previous = nullptr;
+  std::size_t checked = 0;
+  for (const JobId id : queue_order(state, now, max_scanned_jobs)) {
+    const JobRecord& job = *state.find_job(id);
+    const Requirement& asked = job.description->requirement;
+    if (asked.gpus == 0 || (previous != nullptr && *previous == asked) ||
+        awaits_builds(state, job) || lacks_paths(record->offer, job) ||
+        !format_quota_wait(state, job).empty())
+      continue;
+    previous = &asked;
+    add_card_waiter(job, view, now, demand);
+    if (++checked == max_card_waiters) break;
+  }
+  return demand;
+}
+
+void CardTurns::update(const std::vector<Accelerator>& cards, const CardDemand& demand,
                        const ForeignHolds& held, const std::string& keeper, Moment now) {
   for (auto at = turns_.begin(); at != turns_.end();) {
     auto& [device, turn] = *at;
-    const bool is_assigned = demand.assigned.contains(device);
-    if (!turn.ends_at && !held.contains(device)) turn.ends_at = now + card_turn_length;
-    turn.is_used = turn.is_used || is_assigned;
-    const bool is_over = turn.ends_at && now >= *turn.ends_at;
-    if (is_over && !turn.is_used) paused_until_[device] = now + pause_after_unused_turn;
+    (void)::futimens(turn.claim.get(), nullptr);
+    if (!turn.free_at && !is_held_by_others(held, device, turn.slice)) turn.free_at = now;
+    const auto assigned = demand.assigned.find(device);
+    const bool is_assigned = assigned != demand.assigned.end();
+    if (is_assigned && turn.free_at && !turn.first_assigned) turn.first_assigned = assigned->second;
+    const bool is_staging = is_assigned && turn.first_assigned &&
+                            std::ranges::any_of(*turn.first_assigned, [&](AttemptId id) {
+                              return assigned->second.contains(id);
+                            });
+    const bool is_over =
+        turn.free_at && now >= *turn.free_at + (is_staging ? max_staging_turn : card_turn_length);
+    if (is_over && (is_staging || !turn.first_assigned))
+      paused_until_[device] = now + pause_after_unused_turn;
     const bool is_needed = is_assigned || demand.waiters.contains(device);
     at = is_over || !is_needed ? turns_.erase(at) : std::next(at);
   }
   std::erase_if(paused_until_, [&](const auto& each) { return now >= each.second; });
   for (const Accelerator& card : cards) {
     const auto waiter = demand.waiters.find(card.id);
-    if (waiter == demand.waiters.end() || !held.contains(card.id) || turns_.contains(card.id) ||
-        paused_until_.contains(card.id))
+    if (waiter == demand.waiters.end() || turns_.contains(card.id) ||
+        paused_until_.contains(card.id) || !is_held_by_others(held, card.id, waiter->second.slice))
       continue;
     // After a failure, such as another cluster's claim, the next poll tries again.
     if (Result<posix::Fd> claim = claim_card_turn(card, waiter->second, keeper); claim.ok())
-      turns_.emplace(card.id, Turn{std::move(claim).value()});
+      turns_.emplace(card.id, Turn{std::move(claim).value(), waiter->second.slice});
   }
 }
 

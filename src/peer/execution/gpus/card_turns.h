@@ -13,35 +13,33 @@
 /// Keeps another cluster's queue from holding a shared card forever. See docs/internals/keeper.md.
 namespace gpl::peer {
 
-struct CardWaiter {
-  JobId job;
-  std::string slice;
+/// What a cluster wants of one peer's cards. The keys are Accelerator::id.
+struct CardDemand {
+  struct Waiter {
+    JobId job;
+    std::string slice;
+  };
+  /// The first queued job that could use the card if no other cluster or local run held any.
+  std::map<std::string, Waiter> waiters;
+  /// For each assigned card, the assignments that have not started their command.
+  std::map<std::string, std::set<AttemptId>> assigned;
 };
-/// By Accelerator::id.
-using CardWaiters = std::map<std::string, CardWaiter>;
-
-/// For each card of `peer`, the first queued job that could use it if no other cluster or local run
-/// held a card there.
-CardWaiters find_card_waiters(const ClusterState& state, PeerId peer, Instant now);
+CardDemand find_card_demand(const ClusterState& state, PeerId peer, Instant now);
 
 /// This cluster's claims in the device ledger. Writes files, so use it on the pool.
 class CardTurns {
  public:
-  struct Demand {
-    CardWaiters waiters;
-    std::set<std::string> assigned;  ///< the cards that this cluster's jobs have
-  };
-
   /// `keeper`: the state directory.
-  void update(const std::vector<Accelerator>& cards, const Demand& demand, const ForeignHolds& held,
-              const std::string& keeper, Moment now);
+  void update(const std::vector<Accelerator>& cards, const CardDemand& demand,
+              const ForeignHolds& held, const std::string& keeper, Moment now);
   bool empty() const { return turns_.empty(); }
 
  private:
   struct Turn {
     posix::Fd claim;
-    std::optional<Moment> ends_at = {};  ///< set once the card is free
-    bool is_used = false;
+    std::string slice;
+    std::optional<Moment> free_at = {};
+    std::optional<std::set<AttemptId>> first_assigned = {};
   };
   std::map<std::string, Turn> turns_;
   std::map<std::string, Moment> paused_until_;

@@ -256,10 +256,10 @@ void LiveCards::take(const probe::GpuReadings& readings) {
 void LiveCards::attribute(Samples samples, const probe::GpuReadings& readings) {
   if (is_attributing_ || (watched_.empty() && turns_->empty())) return;
   is_attributing_ = true;
-  CardTurns::Demand demand{.waiters = {}, .assigned = assigned_};
+  CardDemand demand;
   if (const ClusterState* state = deps_.replicated.known_state();
       state != nullptr && (!foreign_holds_.empty() || !turns_->empty()))
-    demand.waiters = find_card_waiters(*state, deps_.local.identity.peer, posix::wall_clock());
+    demand = find_card_demand(*state, deps_.local.identity.peer, posix::wall_clock());
   deps_.pool.ask(
       ticket_,
       [cards = watched_, samples = std::move(samples), processes = readings.processes,
