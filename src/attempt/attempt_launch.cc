@@ -354,6 +354,44 @@ DeviceTry take_allocated(const AttemptOrder& order, const AttemptSite& site,
   return tried;
 }
 
+/// The devices of which any one would let the job start. A job that needs several has none,
+/// because two such jobs could each claim a part.
+std::vector<DeviceChoice> awaited_devices(const AttemptOrder& order, const AttemptSite& site) {
+  if (order.allocation.devices.size() == 1) return {order.allocation.devices.front().device};
+  std::vector<DeviceChoice> devices;
+  const Requirement& asked = order.description.requirement;
+  if (!order.allocation.devices.empty() || asked.gpus != 1) return devices;
+  PeerView here = view_of(site.offer);
+  here.reported_at = posix::wall_clock();
+  for (Fit fit = judge(asked, here, *here.reported_at); fit.placement;
+       fit = judge(asked, here, *here.reported_at)) {
+    devices.push_back(fit.placement->devices.front());
+    DeviceHold& hold = here.holds.emplace_back();
+    hold.kind = devices.back().kind;
+    hold.index = devices.back().index;
+  }
+  return devices;
+}
+
+/// Another cluster's next job starts too soon for a process that polls the lock.
+void claim_turns(const AttemptOrder& order, const AttemptSite& site, const DeviceLedger& ledger,
+                 DeviceTurns& turns) {
+  DeviceTurns before = std::exchange(turns, {});
+  const std::string_view keeper = keeper_directory_of(site);
+  for (const DeviceChoice& choice : awaited_devices(order, site)) {
+    const Accelerator* device = find_device(site.offer.accelerators, choice);
+    if (device == nullptr) continue;
+    if (auto kept = before.extract(device->id)) {
+      (void)::futimens(kept.mapped().get(), nullptr);
+      turns.insert(std::move(kept));
+    } else if (!ledger.holds({*device}, keeper).empty()) {
+      Result<posix::Fd> claim =
+          ledger.claim_turn(*device, choice.slice, "waiting " + name_of_job(order.job), keeper);
+      if (claim.ok()) turns.emplace(device->id, std::move(claim).value());
+    }
+  }
+}
+
 /// For trees without a layout. On a machine without git, programs must still find that it is
 /// missing.
 void use_git_wrapper(const std::string& staged_files, posix::Command& command) {
@@ -622,7 +660,7 @@ std::vector<std::string> job_environment(const EnvironmentSource& source) {
   return entries;
 }
 
-DeviceTry take_devices(AttemptOrder& order, const AttemptSite& site) {
+DeviceTry take_devices(AttemptOrder& order, const AttemptSite& site, DeviceTurns& turns) {
   const bool chosen = !order.allocation.devices.empty();
   if (!chosen && order.description.requirement.gpus == 0) return {};
   const Result<DeviceLedger> ledger = DeviceLedger::open(site.options.lock_folders);
@@ -631,7 +669,10 @@ DeviceTry take_devices(AttemptOrder& order, const AttemptSite& site) {
   if (!turn.ok()) return in_the_way(reservation_failure(turn.error()));
   DeviceTry tried = chosen ? take_allocated(order, site, ledger.value())
                            : choose_devices(order, site, ledger.value());
-  if (!tried.obstacle.empty()) return tried;
+  if (!tried.obstacle.empty()) {
+    claim_turns(order, site, ledger.value(), turns);
+    return tried;
+  }
   if (posix::Fd protection = ledger.value().protect_holds(); protection.valid())
     tried.locks.push_back(std::move(protection));
   return tried;

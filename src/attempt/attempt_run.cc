@@ -241,6 +241,7 @@ std::optional<Moment> AttemptRun::wake_at(Moment now) const {
 /// Whoever holds a device may hold it for long: the attempt waits, and holds nothing meanwhile.
 void AttemptRun::place(Moment now) {
   place_at_ = now + place_again;
+  DeviceTurns turns = std::exchange(turns_, {});
   if (mounts_->awaits_hiding_check() || !lock_cache()) return;
   if (site_.may_begin && !site_.may_begin(order_.fence, nullptr)) return;
   const std::uint16_t fixed_port = fixed_port_of(order_.description);
@@ -249,8 +250,9 @@ void AttemptRun::place(Moment now) {
     obstacle_ = "port " + std::to_string(fixed_port) + ", which is in use by another program";
     return;
   }
-  DeviceTry tried = runner_->take_held_devices() ? DeviceTry() : take_devices(order_, site_);
+  DeviceTry tried = runner_->take_held_devices() ? DeviceTry() : take_devices(order_, site_, turns);
   obstacle_ = std::move(tried.obstacle);
+  if (!obstacle_.empty()) turns_ = std::move(turns);
   if (!obstacle_.empty() && site_.wants_devices) site_.wants_devices();
   if (!obstacle_.empty()) return;
   if (Status begun = launch(tried.locks); !begun.ok()) return finish(failure_of(begun.error()));
@@ -656,6 +658,7 @@ Outcome AttemptRun::settled(const Outcome& how) const {
 }
 
 void AttemptRun::finish(Outcome outcome) {
+  turns_.clear();
   outcome_ = std::move(outcome);
   confirm_loss();
   phase_ = Phase::over;

@@ -1,4 +1,5 @@
 """Simulated cards that look free and are not, or look used and are free."""
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 
@@ -72,6 +73,24 @@ def test_a_job_gets_the_next_turn_on_a_card_that_another_cluster_keeps_busy(gpl,
         ok(second, "wait", job)
         ok(first, "wait", *later)
     assert order.read_text().split() == ["second", "first", "first"]
+
+
+def test_a_local_run_gets_the_next_turn_on_a_card_that_a_cluster_keeps_busy(run, cluster):
+    lab1 = add_gpu_node(cluster, 1)
+    gate, order = Gate(lab1.place), run.base / "order"
+    lab1.submit("--gpus", "1", "--", "sh", "-c", gate.wait)
+    later = lab1.submit("--gpus", "1", "--array", "0-1", "--", "sh", "-c", f"echo queue >> {order}; sleep 0.5")
+    card = lab1.gpus.case["gpus"][0]["uuid"]
+    eventually(lambda: any(lock_files(card)), 30)
+    with ThreadPoolExecutor() as pool:
+        local = pool.submit(ok, lab1, "run", "--local", "--gpus", "1", "--", "sh", "-c", f"echo local >> {order}")
+        try:
+            eventually(lambda: any(b"waiting job" in data for data in lock_files(card)), 30)
+        finally:
+            gate.open()
+        local.result()
+    ok(lab1, "wait", later)
+    assert order.read_text().split() == ["local", "queue", "queue"]
 
 
 def test_jobs_avoid_a_card_that_a_local_run_holds(cluster):

@@ -307,6 +307,7 @@ class AttemptRun {
   bool ending_ = false;
   Moment place_at_;
   std::string obstacle_;
+  std::map<std::string, posix::Fd> turns_;  ///< see take_devices
   Moment started_;
   LeaseEnd lease_;                  ///< as the guard knows it
   std::optional<Outcome> decided_;  ///< by gpl: counts for more than how the process then ends
