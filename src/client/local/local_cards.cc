@@ -91,7 +91,8 @@ std::vector<DeviceHold> LocalCards::note_holds(const std::vector<Accelerator>& c
   // Taking the cards reports a ledger that cannot be opened.
   const Result<attempt::DeviceLedger> ledger = attempt::DeviceLedger::open();
   if (!ledger.ok()) return {};
-  std::vector<DeviceHold> holds = ledger.value().holds(cards);
+  // This run's own claim would hide the release of the card.
+  std::vector<DeviceHold> holds = ledger.value().obstacles(cards, {});
   for (const DeviceHold& hold : holds) held_at_[device_id(hold.kind, hold.index)] = probe_clock();
   if (holds.size() < std::exchange(hold_count_, holds.size())) has_release_ = true;
   return holds;
