@@ -243,7 +243,11 @@ void AttemptRun::place(Moment now) {
   place_at_ = now + place_again;
   DeviceTurns turns = std::exchange(turns_, {});
   if (mounts_->awaits_hiding_check() || !lock_cache()) return;
-  if (site_.may_begin && !site_.may_begin(order_.fence, nullptr)) return;
+  if (site_.may_begin && !site_.may_begin(order_.fence, nullptr)) {
+    // A local run pauses only to probe the cards, as it does when its turn has come.
+    if (!site_.is_keeper) turns_ = std::move(turns);
+    return;
+  }
   const std::uint16_t fixed_port = fixed_port_of(order_.description);
   awaits_port_ = fixed_port != 0 && is_port_taken(fixed_port);
   if (awaits_port_) {
