@@ -13,7 +13,7 @@
 /// Keeps another cluster's queue from holding a shared card forever. See docs/internals/keeper.md.
 namespace gpl::peer {
 
-/// What a cluster wants of one peer's cards. The keys are Accelerator::id.
+/// A cluster's queued and assigned work for each card of one peer, by Accelerator::id.
 struct CardDemand {
   struct Waiter {
     JobId job;
