@@ -21,6 +21,7 @@
 #include "attempt/isolation/isolated_files.h"
 #include "attempt/mount_point.h"
 #include "attempt/requeue_policy.h"
+#include "attempt/thin_environment.h"
 #include "gpl/attempt/cached_environment.h"
 #include "gpl/attempt/job_cache.h"
 #include "gpl/attempt/job_port.h"
@@ -393,7 +394,7 @@ Status AttemptRun::prepare_command() {
     container_->wrap(command.value(), terminal.has_value());
   }
   // A gang's command follows `gpl __node`.
-  if (*order_.may_decline) program_ = command.value().argv.at(is_gang(order_.description) ? 2 : 0);
+  program_ = command.value().argv.at(is_gang(order_.description) ? 2 : 0);
   if (terminal) give_terminal(*terminal, command.value().argv);
   // With devices, `check_cards` may have the command built again, which needs the secrets.
   if (order_.allocation.devices.empty())
@@ -475,6 +476,7 @@ Status AttemptRun::start_by(const std::function<Status(const Launch&)>& start,
     launch.required_paths.push_back(data.path);
   launch.required_programs = *order_.description.spec.needs;
   if (*order_.may_decline) launch.required_programs.push_back(program_);
+  launch.thin_environment = plan_thin_environment(order_.description, temp_folder_, program_);
   launch.requeue_path = requeue_path_of(order_, site_, temp_folder_);
   if (const BatchScript* batch = order_.description.spec.batch->get())
     launch.shared_directory = *batch->shared_directory;

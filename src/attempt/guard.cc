@@ -20,6 +20,7 @@
 #include "attempt/container_signals.h"
 #include "attempt/limit_watch.h"
 #include "attempt/project_view.h"
+#include "attempt/thin_environment.h"
 #include "gpl/attempt/output_links.h"
 #include "gpl/attempt/requeue_channel.h"
 #include "gpl/attempt/temp_folder.h"
@@ -170,6 +171,12 @@ class GuardProcess {
     if (report.failure.errno_value == 0) check_programs(report);
     posix::Program program;
     if (report.failure.errno_value == 0) {
+      if (const Status entered = enter_thin_environment(launch_.command, launch_.thin_environment);
+          !entered.ok())
+        (void)posix::write_all(launch_.stdio.err,
+                               "gpl: warning: a process that drops the job's PYTHONPATH will see "
+                               "later edits to editable installs: " +
+                                   entered.error().message + "\n");
       program = posix::find_program(launch_.command);
       report.failure = program.failure;
     }

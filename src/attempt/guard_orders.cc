@@ -19,9 +19,9 @@ std::string pack_launch(const Launch& launch) {
   const posix::Command& command = launch.command;
   std::string packed = launch.mark;
   const auto add = [&](std::string_view word) { packed.append(word).push_back('\0'); };
-  for (const auto* list :
-       {&command.argv, &command.environment, &launch.outputs, &launch.required_paths,
-        &launch.required_programs, &launch.activation, &launch.project.kept}) {
+  for (const auto* list : {&command.argv, &command.environment, &launch.outputs,
+                           &launch.required_paths, &launch.required_programs, &launch.activation,
+                           &launch.thin_environment, &launch.project.kept}) {
     add(std::to_string(list->size()));
     for (const std::string& word : *list) add(word);
   }
@@ -46,7 +46,8 @@ void unpack_launch(std::string_view packed, Launch& launch) {
   };
   posix::Command& command = launch.command;
   for (auto* list : {&command.argv, &command.environment, &launch.outputs, &launch.required_paths,
-                     &launch.required_programs, &launch.activation, &launch.project.kept}) {
+                     &launch.required_programs, &launch.activation, &launch.thin_environment,
+                     &launch.project.kept}) {
     list->resize(number_in<std::size_t>(next()).value_or(0));
     for (std::string& word : *list) word = next();
   }

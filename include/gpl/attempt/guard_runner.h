@@ -64,6 +64,7 @@ struct Launch {
   std::vector<std::string> required_paths = {};     ///< which must be readable
   std::vector<std::string> required_programs = {};  ///< which must pass a probe::ProgramCheck
   std::vector<std::string> activation = {};         ///< for probe::activate_pixi
+  std::vector<std::string> thin_environment = {};   ///< for enter_thin_environment
   // For a command with an account:
   std::shared_ptr<JobNamespace> space = {};  ///< in which the guard runs
   std::vector<posix::JobMount> mounts = {};  ///< that the attempt has there, `work` first

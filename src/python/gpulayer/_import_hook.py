@@ -13,6 +13,8 @@ from typing import Any, Callable, Sequence
 
 _HOOK_DIRECTORY = os.path.dirname(os.path.abspath(__file__))
 _JOB_DIRECTORY = os.path.dirname(os.path.dirname(_HOOK_DIRECTORY))
+# The interpreter of the thin environment that started this process, or "". It loads this file without PYTHONPATH.
+_THIN_PYTHON: str = getattr(sys.modules.get("_gpl_environment"), "executable", "")
 
 
 def _relocate(value: Any, copies: list[tuple[str, str]]) -> Any:
@@ -31,15 +33,15 @@ def _relocate(value: Any, copies: list[tuple[str, str]]) -> Any:
 
 
 class _UnstagedModuleFinder:
-    """Comes last, and finds a package's modules that were not staged, such as generated ones that git ignores."""
+    """Comes last, and finds the modules that were not staged, such as generated ones that git ignores."""
 
     def __init__(self, copies: list[tuple[str, str]]) -> None:
         self._copies = [(source, os.path.normpath(os.path.join(_JOB_DIRECTORY, copy))) for source, copy in copies]
 
     def find_spec(self, name: str, path: Sequence[str] | None,
                   target: object = None) -> importlib.machinery.ModuleSpec | None:
-        originals = [source + directory[len(copy):] for directory in path or () for source, copy in self._copies
-                     if (directory + "/").startswith(copy + "/")]
+        originals = [source + directory[len(copy):] for directory in (sys.path if path is None else path)
+                     for source, copy in self._copies if f"{directory}/".startswith(copy + "/")]
         return importlib.machinery.PathFinder.find_spec(name, originals) if originals else None
 
 
@@ -76,7 +78,8 @@ def _warn_if_bypassed(arguments: Any) -> None:
     words = [arguments] if isinstance(arguments, (str, bytes, os.PathLike)) else arguments
     drops = (r"\bPYTHONPATH=(?!\S*\$\{?PYTHONPATH)|\b(unset|-u) PYTHONPATH|\benv -i"
              r"|python[\d.]*( -\w+)* -[a-bd-lA-V]*[IE]")
-    if _was_bypassed or not re.search(drops, " ".join(map(os.fsdecode, words))):
+    line = " ".join(map(os.fsdecode, words))
+    if _was_bypassed or (_THIN_PYTHON and sys.prefix + "/bin/" not in line) or not re.search(drops, line):
         return
     _was_bypassed = True
     edited = _find_edited_module()
@@ -84,6 +87,13 @@ def _warn_if_bypassed(arguments: Any) -> None:
         print("gpl: warning: a child process drops the job's PYTHONPATH, so it sees edits made after the submission, "
               f"such as in {edited!r}. Extend the variable instead, and do not pass -I or -E to Python",
               file=sys.stderr)
+
+
+def _through_thin_environment(words: Any) -> Any:
+    """Return a command in which the thin environment's interpreter replaces sys.executable."""
+    if os.fsdecode(words[0]) != sys.executable or not os.path.exists(_THIN_PYTHON):
+        return words
+    return (os.fsencode(_THIN_PYTHON), *words[1:])
 
 
 class _Replacement:
@@ -122,12 +132,14 @@ def _keep_hook_in_children() -> None:
             arguments[1] = _with_hook(arguments[1])
 
     def execute(arguments: list[Any]) -> None:
+        arguments[1] = _through_thin_environment(arguments[1])
         _warn_if_bypassed(arguments[1])
         if arguments[2] is not None:
             variables = {os.fsencode(name): value for name, value in dict(arguments[2]).items()}
             arguments[2] = {**variables, b"PYTHONPATH": _with_hook(variables.get(b"PYTHONPATH", b""))}
 
     def fork_and_execute(arguments: list[Any]) -> None:
+        arguments[:2] = map(_through_thin_environment, arguments[:2])
         _warn_if_bypassed(arguments[0])
         if arguments[5] is not None:
             variables = dict(line.split(b"=", 1) for line in arguments[5])
@@ -138,6 +150,7 @@ def _keep_hook_in_children() -> None:
         os.putenv(name, "") if os.fsdecode(name) == "PYTHONPATH" else unset(name)
 
     intercept(os, "putenv", set_variable)
+    os.putenv("PYTHONPATH", os.environ.get("PYTHONPATH", ""))
     _Replacement(os, "unsetenv", unset_variable)
     if hasattr(os.environ, "putenv"):  # Python 3.8
         vars(os.environ).update(putenv=os.putenv, unsetenv=os.unsetenv)
@@ -150,7 +163,8 @@ def _keep_hook_in_children() -> None:
 
 def _redirect_imports() -> None:
     copies = _read_copies()
-    sys.path[:] = _relocate(sys.path, copies)
+    # After the switch from a thin environment, Python adds site-packages a second time.
+    sys.path[:] = dict.fromkeys(_relocate(sys.path, copies))
     # Build back ends keep the locations of modules in dictionaries, in a generated module or in their finder.
     owners = [module for name, module in sys.modules.items() if "editable" in name]
     for owner in [*owners, *sys.meta_path]:
