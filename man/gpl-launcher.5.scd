@@ -67,7 +67,8 @@ they import from the job's directory, up to 200 files and 4 MiB. It warns if the
 accelerate or deepspeed, or create a Lightning Trainer without num_nodes.
 
 *gpl* also samples the processes of the first node. It warns if a launcher has started all
-its ranks there, or on Linux if a process loads MPI without a launcher. A short-lived
+its ranks there, or on Linux if a process loads MPI without a launcher, or JAX without its
+variables. A short-lived
 process can escape this. It also warns if Lightning logs the end of training but no
 distributed start. *--launcher plain* silences all these warnings.
 

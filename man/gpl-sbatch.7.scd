@@ -276,7 +276,8 @@ variables. A single task needs *--mpi=pmix* only if Open MPI reports that it was
 
 On Linux, *srun* also samples the tasks on the first node, and warns if one loads an MPI
 library without a launcher. *--mpi=none* silences the warning. A short-lived process can
-escape it. A process with PyTorch counts only if it also loads mpi4py.
+escape it. A process with PyTorch counts only if it also loads mpi4py. *srun* warns likewise
+if a task loads JAX without the variables that connect it.
 
 *srun* honours *--ntasks* (at most 65,536), *--nodes*, *--ntasks-per-node*,
 *--ntasks-per-gpu*, *--cpus-per-task*, the GPU options, *--overcommit*, *--time*, *--chdir*,

@@ -456,9 +456,13 @@ std::string separate_world_warning(pid_t pid) {
   if (are_equal("WORLD_SIZE", "LOCAL_SIZE")) return warning("deepspeed");
   if (are_equal("OMPI_COMM_WORLD_SIZE", "OMPI_COMM_WORLD_LOCAL_SIZE")) return warning("openmpi");
   if (are_equal("PMI_SIZE", "MPI_LOCALNRANKS")) return warning("mpich");
-  if (!is_mpi_singleton(pid)) return "";
-  return "warning: the job has loaded MPI, but each process is rank 0 of its own world. To join "
-         "them, start the command with mpirun. If they are independent, pass --launcher plain";
+  if (is_mpi_singleton(pid))
+    return "warning: the job has loaded MPI, but each process is rank 0 of its own world. To join "
+           "them, start the command with mpirun. If they are independent, pass --launcher plain";
+  if (!is_lone_jax_rank(pid)) return "";
+  return "warning: the job has loaded JAX without the variables that connect its nodes, so each "
+         "may run its own copy. To set them, pass --framework jax. If it needs none, pass "
+         "--launcher plain";
 }
 
 Result<NodeWork> work_of(const wire::GangPlan& plan, const wire::in_gang::Go& go,

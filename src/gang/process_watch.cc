@@ -41,4 +41,15 @@ bool is_mpi_singleton(pid_t pid) {
          !posix::value_in(variables, "PMI_RANK");
 }
 
+bool is_lone_jax_rank(pid_t pid) {
+  const std::string map = posix::memory_map_of(pid);
+  const auto has = [&](const char* name) { return map.find(name) != std::string::npos; };
+  // Libraries of the other frameworks import JAX wherever it is installed.
+  if (!has("/jaxlib/") || has("/libtorch") || has("/libtensorflow")) return false;
+  const std::vector<std::string> variables = posix::searchable_environment(pid);
+  return posix::value_in(variables, "RANK") &&
+         !posix::value_in(variables, "OMPI_COMM_WORLD_RANK") &&
+         !posix::value_in(variables, "SLURM_STEP_NODELIST");
+}
+
 }  // namespace gpl::gang

@@ -4,7 +4,8 @@ from batch_hosts import batch_hosts
 from test_batch_scripts import script, succeed
 
 # Maps the files that it is given, as the dynamic loader would.
-LOADER = """import mmap, sys, time
+LOADER = """import mmap, os, sys, time
+os.makedirs("jaxlib", exist_ok=True)
 files = [open(name + ".so", "a+b") for name in sys.argv[1:]]
 maps = [mmap.mmap(file.fileno(), file.truncate(1)) for file in files]
 time.sleep(1.5)
@@ -23,6 +24,12 @@ def test_srun_warns_once_if_separate_tasks_load_mpi(run, step, warnings):
     assert (done.stdout + done.stderr).count("--mpi=pmix") == warnings
 
 
+def test_srun_warns_if_only_a_library_loads_jax(run):
+    (run.work / "load.py").write_text(LOADER)
+    done = succeed(run, "run", script(run, [], "srun -O -n2 python3 load.py jaxlib/core"), text=True)
+    assert (done.stdout + done.stderr).count("'import jax'") == 1
+
+
 @pytest.mark.parametrize("directives, flags, body, is_reported", [
     ([], [], "true", True),
     ([], [], "echo $SEED", False),
@@ -38,6 +45,7 @@ def test_variables_that_a_batch_script_does_not_get_are_named(run, directives, f
 def lab(gpl):
     with batch_hosts(gpl) as first:
         (first.work / "load.py").write_text(LOADER)
+        (first.work / "connected.py").write_text("import jax")
         yield first
 
 
@@ -47,6 +55,8 @@ def lab(gpl):
     ("--launcher plain", "TORCHELASTIC_RUN_ID=none WORLD_SIZE=1 sleep 1", None),
     ("", "PMI_SIZE=2 MPI_LOCALNRANKS=2 sleep 1", "--launcher mpich"),
     ("", "python3 load.py libmpi", "with mpirun"),
+    ("", "python3 load.py jaxlib/core", "--framework jax"),
+    ("", "python3 load.py jaxlib/core connected.py", None),
     ("", "echo '`Trainer.fit` stopped: `max_epochs=1` reached.'", "num_nodes"),
 ])
 def test_nodes_that_form_separate_worlds_are_reported(lab, flags, command, advice):

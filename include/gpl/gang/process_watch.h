@@ -34,4 +34,8 @@ class ProcessWatch {
 /// of 1.
 bool is_mpi_singleton(pid_t pid);
 
+/// Whether the process is a rank that has loaded JAX, but lacks the variables by which JAX finds
+/// the other ranks.
+bool is_lone_jax_rank(pid_t pid);
+
 }  // namespace gpl::gang

@@ -90,12 +90,16 @@ bool warn_of_wrapped_mpi(const posix::Command& task) {
   return !program.empty();
 }
 
-std::string loaded_mpi_warning(pid_t pid) {
+std::string separate_tasks_warning(pid_t pid) {
   const std::string name = posix::process_name(pid);
-  if (!gang::is_mpi_singleton(pid)) return "";
+  if (gang::is_mpi_singleton(pid))
+    return "srun: warning: " + name +
+           " has loaded MPI, but each task is rank 0 of its own world. Pass --mpi=pmix to srun to "
+           "join them, or --mpi=none if they are independent";
+  if (!gang::is_lone_jax_rank(pid)) return "";
   return "srun: warning: " + name +
-         " has loaded MPI, but each task is rank 0 of its own world. Pass --mpi=pmix to srun to "
-         "join them, or --mpi=none if they are independent";
+         " has loaded JAX without the variables that connect its tasks. Add 'import jax' to the "
+         "script that srun starts, or pass --mpi=none to srun if they are independent";
 }
 
 void allow_mpi_singleton(const Step& step, posix::Command& task) {

@@ -16,8 +16,9 @@ bool is_mpi_program(const posix::Command& command);
 /// did.
 bool warn_of_wrapped_mpi(const posix::Command& task);
 
-/// Returns a warning if this process of a step with several tasks has loaded MPI, or "".
-std::string loaded_mpi_warning(pid_t pid);
+/// Returns a warning if this process of a step with several tasks has loaded MPI or JAX, and cannot
+/// find the others. Otherwise returns "".
+std::string separate_tasks_warning(pid_t pid);
 
 /// Lets the only task of a step initialize MPI without a launcher.
 void allow_mpi_singleton(const Step& step, posix::Command& task);

@@ -222,7 +222,7 @@ Result<int> run_step(const Step& step, const StepTasks& tasks,
     return started.error();
   std::optional<gang::ProcessWatch> watch;
   if (step.tasks > 1 && step.mpi == StepMpi::unspecified)
-    watch.emplace(*loop.value(), loaded_mpi_warning);
+    watch.emplace(*loop.value(), separate_tasks_warning);
   loop.value()->run();
   return W_EXITCODE(running.exit_code(), 0);
 }
