@@ -153,6 +153,17 @@ def test_a_job_runs_without_an_environment_that_does_not_fit_on_its_worker(gpl):
         assert done.stdout == "Linux\n" and f"without the environment {root}" in done.stderr
 
 
+def test_a_job_runs_without_an_environment_that_fits_on_no_machine(gpl):
+    with machines(gpl, 1) as (small,):
+        small.command("mount", "-t", "tmpfs", "-o", "size=300m", "none", small.state, check=True)
+        cluster(small)
+        root = small.env["CONDA_PREFIX"] = make_tools(small.home / "tools")
+        subprocess.run(f"head -c 330M /dev/urandom > {root}/share/large", shell=True, check=True)
+        write_files(small.home, {"tools/bin/own": "#!/bin/sh\necho found"}, 0o755)
+        done = succeeds(small, "run", "--", f"{root}/bin/own")
+        assert done.stdout == "found\n" and f"without the environment {root}" in done.stderr
+
+
 def test_a_pixi_workspace_is_activated_in_the_jobs_copy(laptop):
     make_tools(laptop.work / ".pixi/envs/default")
     write_files(laptop.work, {".pixi/.gitignore": "*", "text": "found", "pixi.toml": """[activation.env]

@@ -113,6 +113,7 @@ class Submission {
                          const std::vector<artifact::Entry>& entries,
                          std::vector<artifact::Note>& notes, const Voice& voice,
                          const std::string& cache_suffix = {}) const;
+  void drop_tools(const Error& cause, const Voice& voice);
   Status take_directory(Session* session, std::vector<artifact::Note>& notes, const Voice& voice);
   Status name_parts(Session* session, const Tree& tree, const Voice& voice);
 
@@ -121,6 +122,7 @@ class Submission {
   artifact::Selection selection_;
   std::vector<artifact::Entry> python_files_;
   std::vector<artifact::Entry> tool_files_;
+  std::vector<std::string> command_without_tools_;
   std::vector<std::string> task_paths_;  ///< of --each-file: stored and sorted
   std::vector<std::string> staged_;
   bool notes_told_ = false;

@@ -181,6 +181,7 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
   submission.id_ = id.value();
   if (Status placed = settle_python(session, submission.request_, voice); !placed.ok())
     return std::move(placed).error();
+  if (submission.request_.tools) submission.command_without_tools_ = submission.job().spec.command;
   Result<std::vector<artifact::Entry>> tools = settle_tools(session, submission.request_, voice);
   if (!tools.ok()) return tools.error();
   submission.tool_files_ = std::move(tools).value();
@@ -442,6 +443,11 @@ Status Submission::take_trees(Session* session, const Voice& voice) {
     const bool is_python = files == &python_files_;
     const std::string& root = is_python ? request_.python->environment.root : request_.tools->root;
     const Result<Tree> tree = take_tree(session, root, *files, notes, voice, "/");
+    if (!tree.ok() && !is_python && tree.error().code != Code::busy && session != nullptr &&
+        session->connected()) {
+      drop_tools(tree.error(), voice);
+      continue;
+    }
     if (!tree.ok()) return tree.error();
     sets.push_back({is_python ? DataSet::Kind::python : DataSet::Kind::tools, root, tree.value().id,
                     size_of(tree.value().manifest)});
@@ -450,6 +456,15 @@ Status Submission::take_trees(Session* session, const Voice& voice) {
     if (Status taken = take_directory(session, notes, voice); !taken.ok()) return taken;
   if (!std::exchange(notes_told_, true)) say_notes(notes, voice);
   return success();
+}
+
+void Submission::drop_tools(const Error& cause, const Voice& voice) {
+  voice.complain("warning: the job runs without the environment " +
+                 printable(request_.tools->root) +
+                 ", because it cannot be uploaded: " + cause.message);
+  tool_files_.clear();
+  *request_.job.requirement.tools = {};
+  if (!*request_.job.spec.has_long_command) request_.job.spec.command = command_without_tools_;
 }
 
 Status Submission::take_directory(Session* session, std::vector<artifact::Note>& notes,
