@@ -311,6 +311,14 @@ std::vector<std::string> TomlTable::strings_or_fields(std::string_view key,
   return strings;
 }
 
+bool TomlTable::lists_table_with(std::string_view key, std::string_view field) const {
+  if (const toml::array* array = parsed_->table.get_as<toml::array>(key))
+    for (const toml::node& element : *array)
+      if (const toml::table* table = element.as_table(); table != nullptr && table->contains(field))
+        return true;
+  return false;
+}
+
 std::vector<std::string> TomlTable::keys() const {
   std::vector<std::string> names;
   for (const auto& [key, node] : parsed_->table) names.emplace_back(key.str());

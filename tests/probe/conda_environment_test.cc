@@ -6,7 +6,6 @@
 #include <map>
 
 #include "../temporary_folder.h"
-#include "gpl/probe/package_queries.h"
 #include "gpl/probe/pixi_project.h"
 #include "probe/devices/system_root.h"
 
@@ -106,15 +105,6 @@ MODE = "other"
   CHECK(variables.at("MODE") == "cuda");
   CHECK(variables.at("DATA") == "./../\"data\"");
   CHECK_FALSE(read_pixi_environment(TemporaryFolder().path(), "default").has_value());
-}
-
-TEST_CASE("a marker applies if all comparisons of one alternative hold") {
-  const char* marker =
-      "(os_name == 'nt' and python_full_version < '4') or (os_name != 'nt' and python_full_version "
-      "== '3.11.*')";
-  CHECK(marker_applies(marker, "3.11.2"));
-  CHECK_FALSE(marker_applies(marker, "3.12.0"));
-  CHECK_FALSE(marker_applies("platform_release != '1'", "3.12.0"));
 }
 
 }  // namespace conda_environment_test

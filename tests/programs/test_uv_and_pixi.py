@@ -1,6 +1,7 @@
 """A job prints what `uv run` or `pixi run` then prints at home, or gpl names the difference."""
 import hashlib
 import io
+import itertools
 import json
 import os
 import platform
@@ -40,13 +41,14 @@ def write_uv_project(laptop, dependencies, settings=""):
         no-index = true
         find-links = ["wheels"]
         {settings}"""})
-    for version in "12":
-        with zipfile.ZipFile(laptop.work / f"wheels/kernels-{version}-py3-none-any.whl", "w") as wheel:
+    for package, version in itertools.product(("kernels", "other"), "12"):
+        with zipfile.ZipFile(laptop.work / f"wheels/{package}-{version}-py3-none-any.whl", "w") as wheel:
             # Python would reuse the bytecode of a file with the same size and second.
-            wheel.writestr(zipfile.ZipInfo("kernels.py"), f"print({version})" + "#" * int(version))
-            for name, text in {"METADATA": f"Metadata-Version: 2.1\nName: kernels\nVersion: {version}\n", "RECORD": "",
-                               "WHEEL": "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n"}.items():
-                wheel.writestr(zipfile.ZipInfo(f"kernels-{version}.dist-info/{name}"), text)
+            wheel.writestr(zipfile.ZipInfo(f"{package}.py"), f"print({version})" + "#" * int(version))
+            for name, text in {"METADATA": f"Metadata-Version: 2.1\nName: {package}\nVersion: {version}\n",
+                               "WHEEL": "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n",
+                               "RECORD": ""}.items():
+                wheel.writestr(zipfile.ZipInfo(f"{package}-{version}.dist-info/{name}"), text)
 
 
 def compare(laptop, submit, command):
@@ -117,10 +119,63 @@ def test_a_compiled_project_is_built_again_after_an_edit_or_gets_a_warning(lapto
     assert shell(laptop, f"{locked} --env OTHER=5 -- uv run -m built") == "225\n"
     assert shell(laptop, "gpl run -- uv run -m built 2>&1") == "22\n"
     write_files(laptop.work, {"src/generated.c": ""})
-    assert "p was built before src/generated.c changed" in shell(laptop, "gpl run -- uv run -m built 2>&1")
+    assert "would first build p" in shell(laptop, "gpl run -- uv run -m built 2>&1")
     (laptop.work / "src/generated.c").unlink()
     write_files(laptop.work, {"src/lib.rs": "3"})
-    assert "p was built before src/lib.rs changed" in shell(laptop, "gpl run -- uv run -m built 2>&1")
+    assert "would first build p" in shell(laptop, "gpl run -- uv run -m built 2>&1")
+
+
+def test_a_project_whose_build_depends_on_the_commit_follows_it(laptop):
+    write_uv_project(laptop, """[build-system]
+        requires = []
+        build-backend = "backend"
+        backend-path = ["."]""", "cache-keys = [{git = {commit = true}}]")
+    commit = "git init -q && git add . && git -c user.name=a -c user.email=a@b commit -qm edit"
+    for text in ("1", "22"):
+        write_files(laptop.work, {"backend.py": BACKEND, "src/lib.rs": text})
+        shell(laptop, f"uv lock && {commit}")
+        if text == "22":
+            assert "would first build p" in shell(laptop, "gpl run -- uv run -m built 2>&1")
+        assert compare(laptop, "gpl run --on lab1 --environment uv.lock", "uv run -m built") == f"{text}\n"
+
+
+def test_the_queries_run_no_code_of_the_environment(laptop):
+    write_uv_project(laptop, 'dependencies = ["kernels==1"]')
+    shell(laptop, "uv sync")
+    write_uv_project(laptop, 'dependencies = ["kernels==2"]')
+    shell(laptop, "uv lock")
+    marker = laptop.home / "ran"
+    next(laptop.work.glob(".venv/lib/*/site-packages")).joinpath("x.pth").write_text(
+        f"import os; os.mkdir('{marker}')")
+    submit = "UV_NO_CACHE=1 gpl run -- uv run -m kernels"
+    assert shell(laptop, submit) == "2\n"
+    write_files(laptop.work, {"python": f"#!/bin/sh\nmkdir {marker}"}, 0o755)
+    shell(laptop, f"ln -sf ../../python .venv/bin/python && {submit}")
+    assert not marker.exists()
+
+
+def test_a_changed_pin_keeps_the_installed_one_of_two_conflicting_extras(laptop):
+    def write(other, cuda):
+        write_uv_project(laptop, f"""dependencies = ["other=={other}"]
+            optional-dependencies = {{cpu = ["kernels==1"], cuda = {cuda}}}""",
+                         'conflicts = [[{extra = "cpu"}, {extra = "cuda"}]]')
+
+    write(1, ["kernels==2"])
+    shell(laptop, "uv sync --extra cuda")
+    write(2, ["kernels==2"])
+    assert compare(laptop, "uv lock && gpl run", "uv run python -c 'import other, kernels'") == "2\n2\n"
+    write(1, ["kernels==1"])
+    assert ".venv in kernels" in shell(laptop, "uv lock && gpl run -- uv run true 2>&1")
+
+
+def test_concurrent_submissions_from_two_projects_get_their_own_answers(laptop):
+    top = laptop.work
+    for installed in "12":
+        laptop.work = top / installed
+        for version, preparation in ((installed, "sync"), ("2", "lock")):
+            write_uv_project(laptop, f'dependencies = ["kernels=={version}"]')
+            shell(laptop, f"uv {preparation}")
+    assert shell(laptop, "for n in 1 2 1 2 1 2; do (cd ../$n; gpl run -- uv run -m kernels) & done; wait") == "2\n" * 6
 
 
 def test_a_member_of_a_workspace_finds_the_lock_file_at_its_root(laptop):

@@ -1,7 +1,7 @@
 #pragma once
 
-#include <filesystem>
-#include <optional>
+#include <map>
+#include <set>
 #include <string>
 #include <vector>
 #include "gpl/core/result.h"
@@ -15,15 +15,21 @@ namespace gpl::probe {
 /// Whether the project in `directory` needs a new uv.lock.
 bool is_uv_lock_stale(const std::string& directory, const LockFile& lock);
 
-/// The packages, as "NAME VERSION", that `uv sync` with these options would add or replace. Local
-/// packages are left out, except wheels. Code::invalid if uv rejects the options or the project.
-Result<std::vector<std::string>> pending_uv_packages(const std::string& directory,
-                                                     const std::vector<std::string>& options,
-                                                     const LocalPython& python);
-
-/// When the package with this normalised name was installed, if it is.
-std::optional<std::filesystem::file_time_type> installed_at(const LocalPython& python,
-                                                            const std::string& name);
+/// What `uv sync` would change. Packages have their normalised names.
+struct UvPlan {
+  /// The version of each package that it would install, or "" if that is unknown before a build.
+  std::map<std::string, std::string> additions;
+  std::set<std::string> replaced;  ///< the additions that are installed in another form
+  std::set<std::string> removals;  ///< installed, and not selected
+  bool replaces_python = false;
+};
+/// Reads the standard error of `uv sync --dry-run`. Code::invalid if uv rejects the selection or
+/// the project, and Code::unsupported if the text has no plan.
+Result<UvPlan> parse_uv_plan(std::string_view text);
+/// Asks what `uv sync --frozen` with these options would do to the virtual environment at `root`.
+/// uv starts its interpreter, and the one that --python names, so the project must control neither.
+Result<UvPlan> plan_uv_sync(const std::string& directory, const std::string& root,
+                            const std::vector<std::string>& options);
 
 struct PixiState {
   bool is_lock_stale = false;
@@ -31,8 +37,5 @@ struct PixiState {
 };
 /// `root` is WORKSPACE/.pixi/envs/NAME.
 PixiState ask_pixi(const std::string& root);
-
-/// Evaluates a marker (PEP 508) in uv's normal form, "(A and B) or C", for this machine.
-bool marker_applies(std::string_view marker, const std::string& python_version);
 
 }  // namespace gpl::probe

@@ -52,6 +52,8 @@ class TomlTable {
   /// The strings of a list whose elements are strings, or tables with a string in `field`. Other
   /// elements are skipped.
   std::vector<std::string> strings_or_fields(std::string_view key, std::string_view field) const;
+  /// Whether a list has a table with this field, of any type.
+  bool lists_table_with(std::string_view key, std::string_view field) const;
   std::vector<std::string> keys() const;
   /// Returns 1 for a key that is absent.
   std::size_t line_of(std::string_view key) const;

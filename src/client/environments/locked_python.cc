@@ -3,17 +3,18 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <chrono>
 #include <filesystem>
-#include <set>
+#include <future>
 
+#include "client/environments/package_stamps.h"
 #include "client/environments/project_python.h"
 #include "client/environments/python_files.h"
+#include "client/environments/uv_comparison.h"
 #include "client/environments/uv_selection.h"
 #include "gpl/artifact/chunk.h"
-#include "gpl/artifact/path_patterns.h"
 #include "gpl/attempt/environment_recipe.h"
 #include "gpl/client/project_layout.h"
+#include "gpl/client/upload_check.h"
 #include "gpl/config/job_environment.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
@@ -189,96 +190,6 @@ Status check_locked_frameworks(const Requirement& requirement, const probe::Lock
   return success();
 }
 
-/// A build in a local run writes these.
-bool is_build_product(const std::string& path) {
-  return path.starts_with("build/") || path.find(".egg-info/") != std::string::npos ||
-         path.ends_with(".pyc");
-}
-
-std::string file_stamp(const std::string& path, std::uint64_t size_bytes, std::int64_t mtime) {
-  return path + " " + std::to_string(size_bytes) + " " + std::to_string(mtime) + "\n";
-}
-
-/// The entries of a package's tool.uv.cache-keys that have this field, and its plain strings.
-std::vector<std::string> cache_keys(const std::filesystem::path& directory,
-                                    std::string_view field) {
-  const auto file = probe::TomlTable::parse(
-      probe::read_toml_file(directory / "pyproject.toml").value_or(""), "pyproject.toml");
-  const auto uv = file.ok() ? file.value().subtable({"tool", "uv"}) : std::nullopt;
-  return uv ? uv->strings_or_fields("cache-keys", field) : std::vector<std::string>();
-}
-
-/// Replaces each glob with alternatives, as in "*.{c,h}", by one glob for each of them.
-std::vector<std::string> expand_alternatives(std::vector<std::string> globs) {
-  constexpr std::size_t max_globs = 1024;
-  std::vector<std::string> expanded;
-  while (!globs.empty() && expanded.size() < max_globs) {
-    const std::string glob = std::move(globs.back());
-    globs.pop_back();
-    const std::size_t close = glob.find('}');
-    const std::size_t open = close != glob.npos ? glob.rfind('{', close) : glob.npos;
-    if (open == glob.npos)
-      expanded.push_back(glob.starts_with("./") ? glob.substr(2) : glob);
-    else
-      for (const std::string_view each :
-           split(std::string_view(glob).substr(open + 1, close - open - 1), ','))
-        globs.push_back(glob.substr(0, open).append(each).append(glob, close + 1));
-  }
-  return expanded;
-}
-
-/// The files whose change makes uv build an editable package again, relative to it. They may be
-/// outside it, or ignored by git. A wildcard does not enter hidden directories, such as .venv.
-std::set<std::string> cache_key_files(const std::filesystem::path& directory) {
-  namespace fs = std::filesystem;
-  std::set<std::string> files;
-  for (const std::string& glob : expand_alternatives(cache_keys(directory, "file"))) {
-    std::error_code failure;
-    const std::size_t wildcard = glob.find_first_of("*?[");
-    if (wildcard == glob.npos) {
-      if (fs::is_regular_file(directory / glob, failure)) files.insert(glob);
-      continue;
-    }
-    const std::string prefix = glob.substr(0, glob.rfind('/', wildcard) + 1);
-    const artifact::PathPatterns rest({glob.substr(prefix.size())});
-    const fs::path root = directory / prefix;
-    const bool is_recursive = glob.find("**") != glob.npos;
-    const auto max_depth = std::ranges::count(glob.substr(prefix.size()), '/');
-    for (fs::recursive_directory_iterator at(root, fs::directory_options::skip_permission_denied,
-                                             failure);
-         !failure && at != fs::end(at); at.increment(failure)) {
-      if (at->path().filename().native().starts_with('.') ||
-          (!is_recursive && at.depth() >= max_depth))
-        at.disable_recursion_pending();
-      const std::string path = at->path().native().substr(root.native().size());
-      if (std::error_code vanished;
-          rest.matches(path) && at->is_regular_file(vanished) && !is_build_product(prefix + path))
-        files.insert(prefix + path);
-    }
-  }
-  return files;
-}
-
-/// Returns a text that changes whenever uv would install an editable package again.
-std::string editable_stamps(const std::filesystem::path& directory, const JobSpec& spec) {
-  std::string stamps;
-  for (const char* name : {"pyproject.toml", "setup.py", "setup.cfg"})
-    stamps += probe::read_toml_file(directory / name).value_or("");
-  for (const std::string& path : cache_key_files(directory)) {
-    std::error_code vanished;
-    const auto written_at = std::filesystem::last_write_time(directory / path, vanished);
-    stamps += file_stamp(
-        path, std::filesystem::file_size(directory / path, vanished),
-        std::chrono::duration_cast<std::chrono::nanoseconds>(written_at.time_since_epoch())
-            .count());
-  }
-  const std::vector<std::string> variables = cache_keys(directory, "env");
-  for (const auto& [name, value] : spec.env)
-    if (std::ranges::count(variables, name) > 0)
-      stamps.append(name).append("=").append(value).append("\n");
-  return stamps;
-}
-
 /// Checks that the job has the lock file's local packages. Returns a text that changes with the
 /// sources of those that are built.
 Result<std::string> take_local_packages(SubmissionRequest& request, const probe::LockFile& lock,
@@ -301,14 +212,12 @@ Result<std::string> take_local_packages(SubmissionRequest& request, const probe:
       request.locked_packages.push_back(path);
     stage_project_file(request, attempt::path_in_job(locked, package.path + "/pyproject.toml"));
     const std::filesystem::path directory = std::filesystem::path(request.source) / path;
-    if (package.source == probe::LockedPackage::Source::editable && !uses_pixi(locked))
+    if (package.source == probe::LockedPackage::Source::editable)
       stamps += editable_stamps(directory, request.job.spec);
     if (package.source != probe::LockedPackage::Source::directory) continue;
-    const Result<artifact::Selection> files = artifact::select(directory, {});
-    if (!files.ok()) return files.error();
-    for (const artifact::Entry& file : files.value().entries)
-      if (file.type == artifact::EntryType::file && !is_build_product(file.path))
-        stamps += file_stamp(file.path, file.size_bytes, file.mtime_ns);
+    Result<std::string> sources = source_stamps(directory);
+    if (!sources.ok()) return sources;
+    stamps += sources.value();
   }
   return stamps;
 }
@@ -320,7 +229,7 @@ std::string take_build_settings(const JobDescription& job, const probe::LockFile
   const JobSpec& spec = job.spec;
   const bool compiles = lock.builds(Source::archive) || lock.builds(Source::directory);
   locked.compiles_for_gpu = compiles && job.requirement.gpus > 0;
-  if (!compiles && (uses_pixi(locked) || !lock.builds(Source::editable))) return "";
+  if (!compiles && !lock.builds(Source::editable)) return "";
   std::string settings;
   for (const auto& [name, value] : spec.env)
     if (config::is_build_setting(name))
@@ -356,52 +265,31 @@ Status read_locked_project(SubmissionRequest& request, LockedEnvironment& locked
   return success();
 }
 
-/// Describes the first editable package that uv would build again, or returns "".
-std::string find_outdated_build(const SubmissionRequest& request, const probe::LockFile& lock,
-                                const std::filesystem::path& project) {
-  for (const probe::LockedPackage& package : lock.packages) {
-    if (package.source != probe::LockedPackage::Source::editable) continue;
-    const std::filesystem::path directory = project / package.path;
-    const std::set<std::string> files = cache_key_files(directory);
-    const auto installed =
-        files.empty() ? std::nullopt : probe::installed_at(*request.python, package.name);
-    if (!installed) continue;
-    for (const std::string& file : files)
-      if (std::error_code vanished;
-          std::filesystem::last_write_time(directory / file, vanished) > *installed)
-        return package.name + " was built before " + file + " changed";
-  }
-  return "";
-}
-
 /// Requires the job's own environment. Returns nothing without a uv.lock.
-std::optional<LockComparison> compare_own_python(const SubmissionRequest& request) {
+std::optional<UvProject> read_uv_project(const SubmissionRequest& request) {
   LockedEnvironment locked = unread_lock(find_uv_lock(request));
-  const auto recipe = attempt::read_recipe(request.source, locked);
+  auto recipe = attempt::read_recipe(request.source, locked);
   if (!recipe.ok() || recipe.value().lock.packages.empty()) return std::nullopt;
   locked.options = read_uv_run(request.job.spec.command).selection;
   select_current_member(request, recipe.value().lock, locked);
-  const probe::LockFile& lock = recipe.value().lock;
-  const std::string project(ancestor_of(request.source, split_level(locked.file).level));
-  LockComparison comparison = compare_with_lock(
-      lock, project, locked.options, probe::installed_package_names(request.python->sites));
-  const auto pending = probe::pending_uv_packages(project, locked.options, *request.python);
-  for (const std::string& package :
-       pending.ok() ? pending.value() : other_versions(lock, request.python->package_list)) {
-    std::erase(comparison.missing, package.substr(0, package.find(' ')));
-    comparison.missing.push_back(package);
-  }
-  if (!pending.ok() && pending.error().code == Code::invalid)
-    comparison.complaint = pending.error().message;
-  comparison.outdated_build = find_outdated_build(request, lock, project);
-  return comparison;
+  return UvProject{std::string(ancestor_of(request.source, split_level(locked.file).level)),
+                   std::move(recipe.value().lock), locked.options, pinned_python(request, locked)};
+}
+
+void warn_of_stale_lock(const SubmissionRequest& request, const std::string& tool,
+                        const Voice& voice) {
+  if (std::ranges::count(request.job.spec.command, "--frozen") == 0)
+    voice.complain("warning: " + tool +
+                   ".lock seems not to match the project's dependencies, so the job gets the old "
+                   "versions. Run '" +
+                   tool + " lock'");
 }
 
 std::string format_package_names(const std::vector<std::string>& names) {
   constexpr std::size_t max_named = 3;
-  return names.size() <= max_named
-             ? in_words(names)
-             : names.front() + " and " + counted(names.size() - 1, "other package");
+  return printable(names.size() <= max_named
+                       ? in_words(names)
+                       : names.front() + " and " + counted(names.size() - 1, "other package"));
 }
 
 }  // namespace
@@ -457,17 +345,9 @@ Status settle_lock(SubmissionRequest& request) {
 
 void warn_of_stale_project(const SubmissionRequest& request, const Voice& voice) {
   const std::vector<std::string>& command = request.job.spec.command;
-  const auto has = [&](const char* option) { return std::ranges::count(command, option) > 0; };
-  const auto warn = [&](const std::string& tool) {
-    if (!has("--frozen"))
-      voice.complain("warning: " + tool +
-                     ".lock seems not to match the project's dependencies, so the job gets the old "
-                     "versions. Run '" +
-                     tool + " lock'");
-  };
   const LockedEnvironment* named = request.job.requirement.locked->get();
   const std::optional<PixiRun> run = read_pixi_run(command);
-  if (named != nullptr ? uses_pixi(*named) : run && !has("--as-is")) {
+  if (named != nullptr ? uses_pixi(*named) : run && std::ranges::count(command, "--as-is") == 0) {
     const auto pixi =
         named != nullptr
             ? probe::read_pixi_environment(request.source + "/" + project_prefix(*named),
@@ -477,17 +357,15 @@ void warn_of_stale_project(const SubmissionRequest& request, const Voice& voice)
                                        ::access((pixi->root + "/bin/python3").c_str(), F_OK) != 0)))
       return;
     const probe::PixiState state = probe::ask_pixi(pixi->root);
-    if (state.is_lock_stale) warn("pixi");
+    if (state.is_lock_stale) warn_of_stale_lock(request, "pixi", voice);
     if (named == nullptr && !state.pending.empty())
-      voice.complain("warning: the pixi environment lacks " +
-                     printable(format_package_names(state.pending)) +
+      voice.complain("warning: the pixi environment lacks " + format_package_names(state.pending) +
                      " from pixi.lock. Run 'pixi install', or pass --environment pixi.lock");
-  } else if (named != nullptr || (request.python && read_uv_run(command).syncs_project)) {
-    const LockedEnvironment locked = named != nullptr ? *named : unread_lock(find_uv_lock(request));
-    if (const auto recipe = attempt::read_recipe(request.source, locked);
+  } else if (named != nullptr) {
+    if (const auto recipe = attempt::read_recipe(request.source, *named);
         recipe.ok() &&
-        probe::is_uv_lock_stale(request.source + "/" + project_prefix(locked), recipe.value().lock))
-      warn("uv");
+        probe::is_uv_lock_stale(request.source + "/" + project_prefix(*named), recipe.value().lock))
+      warn_of_stale_lock(request, "uv", voice);
   }
 }
 
@@ -498,49 +376,59 @@ void add_lock_if_incomplete(SubmissionRequest& request, const AcceptsRequirement
       *requirement.locked || !read_uv_run(request.job.spec.command).syncs_project ||
       std::ranges::count(request.job.spec.env, "UV_NO_SYNC", &EnvironmentVariable::name) > 0)
     return;
-  warn_of_stale_project(request, voice);
-  const std::optional<LockComparison> comparison = compare_own_python(request);
-  if (comparison && !comparison->complaint.empty())
-    voice.complain("warning: the job may get other packages than it asks for. uv says: " +
-                   printable(comparison->complaint));
-  if (!comparison) return;
-  const auto warn_of_outdated_build = [&] {
-    if (!comparison->outdated_build.empty())
-      voice.complain("warning: " + printable(comparison->outdated_build) +
-                     ", and the job gets that build. Run 'uv sync'");
-  };
-  if (comparison->missing.empty()) return warn_of_outdated_build();
-  const std::string cause =
-      request.python->environment.name + " lacks " + format_package_names(comparison->missing);
-  SubmissionRequest changed = request;
-  *changed.job.requirement.locked = unread_lock(find_uv_lock(request));
-  (*changed.job.requirement.locked)->options = comparison->options;
-  // The job may need the packages that were installed by hand.
-  if (!comparison->unlisted.empty() || !settle_lock(changed).ok() ||
-      !accepts(changed.job.requirement)) {
-    warn_of_outdated_build();
-    return voice.say("warning: " + cause + " from uv.lock. Run 'uv sync' if the job needs that");
+  const std::optional<UvProject> project = read_uv_project(request);
+  if (!project) return;
+  // Both queries spend most of their time reading the lock file.
+  auto is_stale =
+      std::async([&] { return probe::is_uv_lock_stale(project->directory, project->lock); });
+  const LockComparison comparison =
+      compare_as_uv_run(*project, *request.python, project_top(request.source),
+                        std::ranges::count(request.job.spec.command, "--no-editable") == 0);
+  if (is_stale.get()) warn_of_stale_lock(request, "uv", voice);
+  const std::string own = request.python->environment.name;
+  if (!comparison.complaint.empty())
+    voice.complain("warning: the job may get other packages than it asks for. " +
+                   printable(comparison.complaint));
+  if (!comparison.missing.empty()) {
+    const std::string cause = own + " lacks " + format_package_names(comparison.missing);
+    SubmissionRequest changed = request;
+    *changed.job.requirement.locked = unread_lock(find_uv_lock(request));
+    (*changed.job.requirement.locked)->options = comparison.options;
+    // The job may need the packages that were installed by hand.
+    if (comparison.unlisted.empty() && settle_lock(changed).ok() &&
+        accepts(changed.job.requirement)) {
+      voice.say(cause + ", so the job's environment is built from uv.lock");
+      if (!comparison.not_kept.empty())
+        voice.complain("warning: that environment differs from " + own + " in " +
+                       format_package_names(comparison.not_kept) +
+                       ", which 'uv run' would leave unchanged. Run 'uv sync --inexact' to use " +
+                       own);
+      request = std::move(changed);
+      return;
+    }
+    voice.say("warning: " + cause + " from uv.lock. Run 'uv sync' if the job needs that");
   }
-  voice.say(cause + ", so the job's environment is built from uv.lock");
-  request = std::move(changed);
+  if (!comparison.outdated_builds.empty())
+    voice.complain("warning: 'uv run' would first build " +
+                   format_package_names(comparison.outdated_builds) + ", but the job gets " + own +
+                   " as it is. Run 'uv sync --inexact'");
 }
 
 void switch_to_lock(SubmissionRequest& request, const AcceptsRequirement& accepts,
                     const Voice& voice) {
   const std::filesystem::path root = request.python->environment.root;
   LockedEnvironment locked = unread_lock(find_uv_lock(request));
-  std::vector<std::string> unlisted;
+  LockComparison comparison;
   if (const std::string pixi = find_pixi_lock(request); !pixi.empty()) {
     locked.file = pixi;
     locked.options = {"--environment=" + root.filename().string()};
   } else {
-    const std::optional<LockComparison> comparison = compare_own_python(request);
+    const std::optional<UvProject> project = read_uv_project(request);
+    if (!project) return;
+    comparison = compare_with_lock(*project, *request.python);
     // Another environment with other packages has nothing to do with the lock file.
-    if (!comparison ||
-        (!*request.job.requirement.python->serves_uv && !comparison->unlisted.empty()))
-      return;
-    locked.options = comparison->options;
-    unlisted = comparison->unlisted;
+    if (!*request.job.requirement.python->serves_uv && !comparison.unlisted.empty()) return;
+    locked.options = comparison.options;
   }
   SubmissionRequest changed = request;
   changed.job.requirement.python = {};
@@ -552,8 +440,13 @@ void switch_to_lock(SubmissionRequest& request, const AcceptsRequirement& accept
   if (!settle_lock(changed).ok() || !accepts(changed.job.requirement)) return;
   voice.say("no machine can run " + request.python->environment.name +
             ", so the job's environment is built from " + relative_path(locked.file));
-  if (!unlisted.empty())
-    voice.say("warning: the job will lack " + format_package_names(unlisted) +
+  warn_of_stale_project(changed, voice);
+  if (!comparison.undecided_extras.empty())
+    voice.say("warning: the job does not get these extras: " +
+              printable(in_words(comparison.undecided_extras)) +
+              ". To choose, pass --environment " + relative_path(locked.file) + ":NAME");
+  if (!comparison.unlisted.empty())
+    voice.say("warning: the job will lack " + format_package_names(comparison.unlisted) +
               ", which uv.lock does not list. See 'uv add'");
   request = std::move(changed);
 }

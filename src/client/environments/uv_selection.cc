@@ -74,6 +74,19 @@ LockedDependencies selected_dependencies(const probe::LockedPackage& root,
   return all;
 }
 
+/// The locked packages, as "NAME VERSION", that are installed in a version which no selection has.
+std::vector<std::string> other_versions(const probe::LockFile& lock, std::string_view installed) {
+  std::vector<std::string> wanted;
+  for (const std::string_view line : split(installed, '\n')) {
+    std::set<std::string, std::less<>> locked;
+    for (const probe::LockedPackage& package : lock.packages)
+      if (package.path.empty() && package.name == line.substr(0, line.find(' ')))
+        locked.insert(package.name + " " + package.version);
+    if (!locked.empty() && !locked.contains(line)) wanted.push_back(*locked.rbegin());
+  }
+  return wanted;
+}
+
 }  // namespace
 
 UvRunOptions read_uv_run(const std::vector<std::string>& command) {
@@ -110,41 +123,47 @@ const probe::LockedPackage* root_project_of(const probe::LockFile& lock) {
   return root != lock.packages.end() ? &*root : nullptr;
 }
 
-std::vector<std::string> other_versions(const probe::LockFile& lock, std::string_view installed) {
-  std::vector<std::string> wanted;
-  for (const std::string_view line : split(installed, '\n')) {
-    std::set<std::string, std::less<>> locked;
-    for (const probe::LockedPackage& package : lock.packages)
-      if (package.path.empty() && package.name == line.substr(0, line.find(' ')))
-        locked.insert(package.name + " " + package.version);
-    if (!locked.empty() && !locked.contains(line)) wanted.push_back(*locked.rbegin());
-  }
-  return wanted;
+const probe::LockedPackage* UvProject::selected_package() const {
+  for (const probe::LockedPackage& package : lock.packages)
+    if (std::ranges::count(selection, "--package=" + package.name) > 0) return &package;
+  return root_project_of(lock);
 }
 
-LockComparison compare_with_lock(const probe::LockFile& lock, const std::string& project,
-                                 const std::vector<std::string>& selection,
-                                 const std::vector<std::string>& installed) {
+std::vector<std::string> unlisted_packages(const probe::LockFile& lock,
+                                           std::vector<std::string> names) {
+  std::erase_if(names, [&](const std::string& name) {
+    return std::ranges::count(lock.packages, name, &probe::LockedPackage::name) > 0 ||
+           has_word("pip setuptools wheel uv gpulayer", name);
+  });
+  return names;
+}
+
+LockComparison compare_with_lock(const UvProject& project, const probe::LocalPython& python) {
+  const probe::LockFile& lock = project.lock;
+  const std::vector<std::string>& selection = project.selection;
+  const std::vector<std::string> installed = probe::installed_package_names(python.sites);
   LockComparison result;
-  for (const std::string& name : installed)
-    if (std::ranges::count(lock.packages, name, &probe::LockedPackage::name) == 0 &&
-        !has_word("pip setuptools wheel uv gpulayer", name))
-      result.unlisted.push_back(name);
-  const probe::LockedPackage* root = root_project_of(lock);
-  for (const probe::LockedPackage& package : lock.packages)
-    if (std::ranges::count(selection, "--package=" + package.name) > 0) root = &package;
+  result.unlisted = unlisted_packages(lock, installed);
+  result.missing = other_versions(lock, python.package_list);
+  const probe::LockedPackage* root = project.selected_package();
   if (root == nullptr) return result;
   const auto is_installed = [&](const std::string& name) {
     return std::ranges::count(installed, name) > 0;
   };
   const std::set<std::string> required =
-      required_by(lock, selected_dependencies(*root, project, selection));
+      required_by(lock, selected_dependencies(*root, project.directory, selection));
   std::ranges::remove_copy_if(required, std::back_inserter(result.missing), is_installed);
   // uv refuses to combine these with --extra or --group.
   const auto is_exclusive = [](const std::string& each) {
     return each.starts_with("--only-") || each == "--all-extras";
   };
-  if (lock.has_conflicts || std::ranges::any_of(selection, is_exclusive)) return result;
+  if (std::ranges::any_of(selection, is_exclusive)) return result;
+  if (std::ranges::none_of(selection,
+                           [](const auto& each) { return each.starts_with("--extra="); }))
+    for (const auto& [name, list] : root->extras)
+      if (lock.has_conflicts || required_by(lock, list).empty())
+        result.undecided_extras.push_back(name);
+  if (lock.has_conflicts) return result;
   for (const auto& [option, lists] :
        {std::pair("--extra=", &root->extras), std::pair("--group=", &root->groups)})
     for (const auto& [name, list] : *lists)

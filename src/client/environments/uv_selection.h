@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "gpl/probe/lock_file.h"
+#include "gpl/probe/python_env.h"
 
 /// Which packages of uv.lock a job needs, and how an installed environment compares with that.
 namespace gpl::client {
@@ -17,21 +18,35 @@ UvRunOptions read_uv_run(const std::vector<std::string>& command);
 /// Returns null for a workspace without a root project.
 const probe::LockedPackage* root_project_of(const probe::LockFile& lock);
 
+/// A project, and the part of it that a command selects.
+struct UvProject {
+  std::string directory;  ///< of the lock file
+  probe::LockFile lock;
+  std::vector<std::string> selection;  ///< as in UvRunOptions
+  std::string python;                  ///< the pinned version, or ""
+
+  /// The project or member that is selected, or null.
+  const probe::LockedPackage* selected_package() const;
+};
+
 struct LockComparison {
-  /// Required and not installed. Those of only some platforms do not count.
-  std::vector<std::string> missing;
+  std::vector<std::string> missing;   ///< required, and absent or installed in another version
   std::vector<std::string> unlisted;  ///< installed, and not in the lock file
   std::vector<std::string> options;   ///< select the further extras and groups that are installed
-  std::string complaint;              ///< uv's, about the selection
-  std::string outdated_build;         ///< describes an editable package that uv would build again
+  /// They may conflict, or have packages only for some platforms.
+  std::vector<std::string> undecided_extras;
+  // Only from compare_as_uv_run:
+  std::vector<std::string> not_kept;         ///< a build with `options` omits or changes them
+  std::vector<std::string> outdated_builds;  ///< editable packages that uv would build
+  std::string complaint;                     ///< why the comparison is incomplete
 };
-/// For a machine without uv: the locked packages, as "NAME VERSION", that are installed in a
-/// version which no selection has. `installed` is a LocalPython::package_list.
-std::vector<std::string> other_versions(const probe::LockFile& lock, std::string_view installed);
 
-/// `project` is the directory of the lock file.
-LockComparison compare_with_lock(const probe::LockFile& lock, const std::string& project,
-                                 const std::vector<std::string>& selection,
-                                 const std::vector<std::string>& installed);
+/// Reads the lock file, and counts only the packages that every platform needs. This serves where
+/// uv cannot: for workers of another platform, and on a machine without uv.
+LockComparison compare_with_lock(const UvProject& project, const probe::LocalPython& python);
+
+/// Returns LockComparison::unlisted for these installed packages.
+std::vector<std::string> unlisted_packages(const probe::LockFile& lock,
+                                           std::vector<std::string> names);
 
 }  // namespace gpl::client
