@@ -70,8 +70,6 @@ void append_directories(std::string_view directories, std::string& path) {
 std::vector<EnvironmentVariable> worker_variables_for(const AttemptOrder& order,
                                                       const AttemptSite& site) {
   std::vector<EnvironmentVariable> variables = site.job_variables;
-  if (is_build(order.description))
-    std::ranges::copy(config::toolchain_variables(), std::back_inserter(variables));
   if (*order.description.requirement.image)
     std::erase_if(variables, [](const auto& each) { return !config::is_gpu_setting(each.name); });
   return variables;

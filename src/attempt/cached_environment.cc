@@ -10,9 +10,11 @@
 #include <utility>
 
 #include "attempt/package_tool.h"
+#include "gpl/artifact/chunk.h"
 #include "gpl/attempt/attempt_run.h"
 #include "gpl/attempt/environment_recipe.h"
 #include "gpl/attempt/job_cache.h"
+#include "gpl/config/job_environment.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/file_system.h"
@@ -21,6 +23,7 @@
 #include "gpl/posix/write_errors.h"
 #include "gpl/probe/editable_paths.h"
 #include "gpl/probe/machine.h"
+#include "gpl/probe/pixi_project.h"
 #include "gpl/probe/toml_table.h"
 
 namespace gpl::attempt {
@@ -99,31 +102,48 @@ std::string site_packages_in(const std::string& root) {
   return "";
 }
 
-/// Lets uv install an editable package, and points it at the copy of whichever job runs. That needs
-/// the project's build backend, which a worker without a network may lack.
-Status install_editable(posix::Command uv, const LockedEnvironment& locked, const std::string& path,
+/// Lets the tool install an editable package, and points it at the copy of whichever job runs. That
+/// needs the package's build backend, which a worker without a network may lack. `tool` is the
+/// command that has installed the other packages.
+Status install_editable(posix::Command tool, const LockedEnvironment& locked,
+                        const probe::LockedPackage& package, const std::filesystem::path& project,
                         const std::string& root) {
   std::error_code missing;
-  const std::string real =
-      std::filesystem::canonical(std::filesystem::path(uv.working_folder) / path, missing);
+  const std::string real = std::filesystem::canonical(project / package.path, missing);
   if (missing) return Error{Code::not_found, "it is not among the job's files"};
   const std::string manifest = probe::read_toml_file(real + "/pyproject.toml").value_or("");
   if (manifest.find("mesonpy") != manifest.npos ||
       manifest.find("scikit_build_core") != manifest.npos)
     return Error{Code::unsupported, "its backend needs the build directory, which jobs do not get"};
-  uv.argv = {
-      "uv",         "pip", "install", "--no-deps", "--reinstall", "--python", root + "/bin/python",
-      "--editable", real};
-  if (Status installed = run_package_tool(uv, true); !installed.ok() || path.starts_with('/'))
+  if (uses_pixi(locked))
+    std::erase(tool.argv, "--skip=" + package.name);
+  else
+    tool.argv = {"uv",
+                 "pip",
+                 "install",
+                 "--no-deps",
+                 "--reinstall",
+                 "--python",
+                 root + "/bin/python",
+                 "--editable",
+                 real};
+  if (Status installed = run_package_tool(tool, true);
+      !installed.ok() || package.path.starts_with('/'))
     return installed;
-  const probe::MovedSources moved = {
-      {real, probe::in_job_directory("/" + path_in_job(locked, path))}};
+  probe::MovedSources moved = {
+      {real, probe::in_job_directory("/" + path_in_job(locked, package.path))}};
+  // Some backends resolve the links of pixi's workspace, and others do not.
+  if (uses_pixi(locked))
+    moved[std::filesystem::canonical(tool.working_folder, missing)] =
+        probe::in_job_directory("/" + path_in_job(locked, "."));
   const std::filesystem::path site = site_packages_in(root);
   for (const std::string& name : names_in_directory(site)) {
     constexpr std::size_t max_finder_bytes = std::size_t{1} << 20U;
     if (!probe::may_locate_sources(name)) continue;
     const Result<std::string> text = posix::read_file_at(AT_FDCWD, site / name, max_finder_bytes);
     if (!text.ok()) return text.error();
+    // A conda package may name the environment, which is inside that workspace.
+    if (text.value().find("/.pixi/envs/") != std::string::npos) continue;
     if (Status written =
             write_build_file(site / name, probe::with_moved_sources(text.value(), moved));
         !written.ok())
@@ -132,7 +152,49 @@ Status install_editable(posix::Command uv, const LockedEnvironment& locked, cons
   return success();
 }
 
+/// pixi.lock does not say which local packages are editable. pixi would copy any other into the
+/// environment, where it would hide the job's own copy.
+bool is_editable(const probe::LockedPackage& package, const LockedEnvironment& locked,
+                 const std::string& workspace) {
+  if (package.source != probe::LockedPackage::Source::editable) return false;
+  if (!uses_pixi(locked)) return true;
+  const auto pixi = probe::read_pixi_environment(workspace, pixi_environment_name(locked));
+  return pixi && pixi->editables.contains(normalised_package_name(package.name));
+}
+
+/// Returns the compiler settings among these "NAME=VALUE" entries, in a fixed order.
+std::string build_settings_in(std::vector<std::string> variables) {
+  std::erase_if(variables, [](std::string_view entry) {
+    return !config::is_build_setting(entry.substr(0, entry.find('=')));
+  });
+  std::ranges::sort(variables);
+  return joined(variables, "\n");
+}
+
+/// The tools reuse a wheel that they have compiled, whatever the settings and cards were.
+void choose_wheel_cache(const std::string& cache_directory, const probe::LockFile& lock,
+                        std::vector<std::string>& variables) {
+  const bool holds_card = !posix::value_in(variables, "GPL_GPUS").value_or("").empty();
+  if (holds_card && !posix::value_in(variables, "UV_CACHE_DIR") &&
+      !posix::value_in(variables, "UV_OFFLINE"))
+    variables.push_back("UV_CACHE_DIR=" + cache_directory + "/uv-gpu");
+  // For other settings, uv gets --no-cache. pixi has no such option.
+  const std::string settings = build_settings_in(variables) + (holds_card ? "with a card" : "");
+  if (!settings.empty() && lock.builds(probe::LockedPackage::Source::archive) &&
+      !posix::value_in(variables, "PIXI_CACHE_PYPI_WHEELS_DIR"))
+    variables.push_back("PIXI_CACHE_PYPI_WHEELS_DIR=" + cache_directory + "/pixi-" +
+                        artifact::digest_of(settings).hex().substr(0, 16));
+}
+
 }  // namespace
+
+LockedEnvironment with_own_toolchain(LockedEnvironment locked) {
+  constexpr std::size_t half = locked_key_digits / 2;
+  if (const std::string settings = build_settings_in(probe::own_environment()); !settings.empty())
+    locked.key = locked.key.substr(0, half) +
+                 artifact::digest_of(locked.key + settings).hex().substr(0, half);
+  return locked;
+}
 
 CachedEnvironment::CachedEnvironment(const std::string& cache_directory, LockedEnvironment locked)
     : locked_(std::move(locked)),
@@ -191,10 +253,7 @@ Status CachedEnvironment::install(const std::string& job_directory,
            name == "PIXI_ENVIRONMENT_NAME";
   });
   variables.push_back("UV_PROJECT_ENVIRONMENT=" + root_);
-  // Where a build holds a card, the usual cache has wheels that were compiled without one.
-  if (!posix::value_in(variables, "GPL_GPUS").value_or("").empty() &&
-      !posix::value_in(variables, "UV_CACHE_DIR") && !posix::value_in(variables, "UV_OFFLINE"))
-    variables.push_back("UV_CACHE_DIR=" + std::string(ancestor_of(directory_, 2)) + "/uv-gpu");
+  choose_wheel_cache(std::string(ancestor_of(directory_, 2)), recipe.value().lock, variables);
   const std::string project = job_directory + "/" + project_prefix(locked_);
   posix::Command command{install_arguments(locked_, recipe.value().lock), std::move(variables),
                          uses_pixi(locked_) ? directory_ + "/" + build_tree : project};
@@ -207,8 +266,8 @@ Status CachedEnvironment::install(const std::string& job_directory,
   const std::filesystem::path site = site_packages_in(root_);
   if (site.empty()) return success();
   for (const probe::LockedPackage& package : recipe.value().lock.packages)
-    if (package.source == probe::LockedPackage::Source::editable && !uses_pixi(locked_))
-      if (const Status done = install_editable(command, locked_, package.path, root_);
+    if (is_editable(package, locked_, command.working_folder))
+      if (const Status done = install_editable(command, locked_, package, project, root_);
           !done.ok() && !is_quiet)
         (void)posix::write_all(STDERR_FILENO, "gpl: warning: " + package.name +
                                                   " is imported without being installed: " +

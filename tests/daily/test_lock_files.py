@@ -176,3 +176,41 @@ def test_pixi_builds_and_activates_an_environment(laptop, tmp_path):
             done = succeeds(laptop, "run", *where, "--environment", *arguments, *show)
             assert done.stdout == "locked activated gpu\n", done.stderr
     assert len(builds(laptop)) == 1
+
+
+BACKEND = """import os, zipfile
+def build_wheel(directory, *_, **__):
+    with zipfile.ZipFile(f"{directory}/NAME-1-py3-none-any.whl", "w") as wheel:
+        wheel.writestr(FILE)
+        wheel.writestr("NAME-1.dist-info/METADATA", "Metadata-Version: 2.1\\nName: NAME\\nVersion: 1\\n")
+        wheel.writestr("NAME-1.dist-info/WHEEL", "Wheel-Version: 1.0\\nRoot-Is-Purelib: true\\nTag: py3-none-any\\n")
+        wheel.writestr("NAME-1.dist-info/RECORD", "")
+    return "NAME-1-py3-none-any.whl"
+build_editable = build_wheel
+"""
+
+
+def test_pixi_installs_the_project_with_its_backend_and_compiles_again_for_other_settings(laptop, tmp_path):
+    subdir = "linux-" + platform.machine().removeprefix("x86_")
+    write_channel(tmp_path, subdir)
+    for name, directory, file in [("own", laptop.work, "'own.pth', os.path.abspath('unusual')"),
+                                  ("ops", tmp_path / "ops-1", "'ops.py', 'print(%s)' % os.getenv('FORCE_CUDA')")]:
+        write_files(directory, {"backend.py": BACKEND.replace("NAME", name).replace("FILE", file),
+                                "pyproject.toml": SLOW_PACKAGE["slow/pyproject.toml"].replace("slow", name)})
+    archive = shutil.make_archive(tmp_path / "ops-1", "gztar", tmp_path, "ops-1")
+    write_files(laptop.work, {"pixi.toml": f"""
+        dependencies.python = "*"
+        pypi-dependencies.own = {{ path = ".", editable = true }}
+        pypi-dependencies.ops = {{ path = "{archive}" }}
+        [workspace]
+        channels = ["file://{tmp_path}"]
+        platforms = ["{subdir}"]
+        conda-pypi-map = {{}}
+        """})
+    locked = laptop.bash("pixi lock && rm -rf .pixi", text=True)
+    assert locked.returncode == 0, locked.stderr
+    for text, options, setting in [("1", [], None), ("22", [], None), ("22", ["--env", "FORCE_CUDA=1"], 1)]:
+        write_files(laptop.work, {"unusual/own.py": f"import ops; print({text})"})
+        done = succeeds(laptop, "run", "--on=lab1", "--environment=pixi.lock", *options, "--", "python", "-m", "own")
+        assert done.stdout == f"{setting}\n{text}\n"
+    assert len(builds(laptop)) == 2

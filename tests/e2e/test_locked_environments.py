@@ -144,6 +144,25 @@ def test_uv_run_builds_only_if_a_required_package_is_missing_and_uv_can_supply_i
         assert succeeds(laptop, "run", *where, "--", "uv", "run", *show).stdout == "locked\n"
 
 
+def test_conflicting_extras_that_gpl_cannot_decide_are_named(laptop):
+    write_files(laptop.work, {"uv.lock": "conflicts = [[]]\n" + LOCK})
+    venv = Venv(laptop.work / ".venv").install("thing", "1").install("plot", "1")
+    assert "cannot fully check" in succeeds(laptop, "run", "--", "uv", "run", "--extra", "plots", "true").stderr
+    venv.install("thing", "1", tag="cp311-cp311-manylinux_2_99_x86_64")
+    assert "does not get these extras: plots" in succeeds(laptop, "run", "--", "true").stderr
+
+
+def test_the_compiler_settings_that_a_build_inherits_are_part_of_its_key(gpl):
+    with site(gpl, {"uv": FAKE_UV.replace("$TOKEN", "$CUDA_HOME")}) as (laptop, lab1, _):
+        write_files(laptop.work, PROJECT)
+        for toolkit in ("/cuda-12", "/cuda-13"):
+            laptop.env["CUDA_HOME"] = lab1.env["CUDA_HOME"] = toolkit
+            lab1.stop()
+            lab1.work_on()
+            for where in ("--local", "--on=lab1"):
+                assert toolkit in succeeds(laptop, "run", where, *LOCKED, "--", *SHOW_BUILD).stdout
+
+
 def test_a_lock_file_that_changes_before_the_build_is_not_cached_under_the_old_key(lab, gate):
     write_files(lab[1].work, PROJECT)
     succeeds(lab[1], "submit", "--", "sh", "-c", f"while [ -e {gate} ]; do sleep 0.05; done")

@@ -8,6 +8,9 @@
 
 namespace gpl::attempt {
 
+/// Adds this process's compiler settings, which its builds inherit, to the key.
+LockedEnvironment with_own_toolchain(LockedEnvironment locked);
+
 /// The place of a locked environment in its owner's JobCache. The caller holds the cache's lock.
 /// `is_complete`, `last_error` and `build` wait for the disk.
 class CachedEnvironment {

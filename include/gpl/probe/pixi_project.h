@@ -1,6 +1,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -13,6 +14,7 @@ struct PixiEnvironment {
   std::vector<std::string> tasks;         ///< the names that `pixi run` does not treat as programs
   std::string manifest = {};              ///< the path of pixi.toml or pyproject.toml
   std::vector<std::string> scripts = {};  ///< the paths of the files that `activation` contains
+  std::set<std::string> editables = {};   ///< the normalised names of its editable packages
 };
 
 /// Reads pixi.toml, or [tool.pixi] in pyproject.toml, from `folder` or the nearest directory above

@@ -28,8 +28,9 @@ std::vector<std::string> local_build_variables(const SubmissionRequest& request)
 Result<std::shared_ptr<attempt::JobCache>> build_locally(const SubmissionRequest& request,
                                                          const std::string& state_directory,
                                                          AttemptOrder& order, const Voice& voice) {
-  const LockedEnvironment* locked = request.job.requirement.locked->get();
-  if (locked == nullptr) return std::shared_ptr<attempt::JobCache>();
+  Boxed<LockedEnvironment>& locked = *order.description.requirement.locked;
+  if (!locked) return std::shared_ptr<attempt::JobCache>();
+  *locked = attempt::with_own_toolchain(*locked);
   auto cache = attempt::JobCache::open_locked(state_directory, attempt::cache_key({}, nullptr),
                                               attempt::CachedEnvironment::name_of(*locked));
   if (!cache.ok()) return cache;

@@ -7,6 +7,7 @@
 #include <filesystem>
 
 #include "gpl/core/environment.h"
+#include "gpl/core/requirement.h"
 #include "gpl/core/text.h"
 #include "gpl/probe/machine.h"
 #include "gpl/probe/toml_table.h"
@@ -83,6 +84,14 @@ std::optional<PixiEnvironment> read_pixi_environment(const std::string& folder,
     for (const TomlTable& table : tables_of_environment(*manifest, name)) {
       if (const auto tasks = table.subtable({"tasks"}))
         for (std::string& task : tasks->keys()) found.tasks.push_back(std::move(task));
+      if (const auto packages = table.subtable({"pypi-dependencies"}))
+        for (const std::string& package : packages->keys()) {
+          if (auto source = packages->subtable({package});
+              source && source->boolean("editable").value_or(false))
+            found.editables.insert(normalised_package_name(package));
+          else
+            found.editables.erase(normalised_package_name(package));
+        }
       std::optional<TomlTable> activation = table.subtable({"activation"});
       if (!activation) continue;
       if (const auto scripts = activation->strings("scripts"))

@@ -13,12 +13,14 @@ void LockedEnvironments::find(const JobRecord& job, const std::optional<Isolatio
   lookups_.ask(
       [state_directory = local_.state_folder,
        owner = attempt::cache_key(job.submitter, isolation ? &*isolation : nullptr),
-       locked = **job.description->requirement.locked]() -> Result<Found> {
+       locked =
+           attempt::with_own_toolchain(**job.description->requirement.locked)]() -> Result<Found> {
         const auto cache = attempt::JobCache::open_locked(
             state_directory, owner, attempt::CachedEnvironment::name_of(locked));
         if (!cache.ok()) return cache.error();
         const attempt::CachedEnvironment environment(cache.value()->path(), locked);
-        return Found{cache.value(), environment.is_complete(), environment.last_error()};
+        return Found{cache.value(), environment.is_complete(), environment.last_error(),
+                     locked.key};
       },
       [this, id = job.id, key = (*job.description->requirement.locked)->key,
        callback = std::move(callback)](const Result<Found>& found) {

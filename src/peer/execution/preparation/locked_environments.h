@@ -22,6 +22,7 @@ class LockedEnvironments {
     std::shared_ptr<attempt::JobCache> cache;
     bool is_complete = false;
     std::string error = {};  ///< of the last build
+    std::string key = {};    ///< LockedEnvironment::key with this machine's toolchain
   };
   using Callback = std::function<void(const Result<Found>&)>;
 

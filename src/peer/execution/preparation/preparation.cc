@@ -8,6 +8,7 @@
 #include "gpl/attempt/cached_environment.h"
 #include "gpl/attempt/pixi_activation.h"
 #include "gpl/config/job_accounts.h"
+#include "gpl/config/job_environment.h"
 #include "gpl/config/system_worker.h"
 #include "gpl/core/build_support.h"
 #include "gpl/core/environment_builds.h"
@@ -268,11 +269,15 @@ void Preparation::find_locked(const Fence& attempt, Starting& starting) {
 void Preparation::use_locked(const Fence& attempt, Starting& starting,
                              const LockedEnvironments::Found& found) {
   JobDescription& description = starting.order.description;
-  const LockedEnvironment& locked = **description.requirement.locked;
+  LockedEnvironment& locked = **description.requirement.locked;
+  locked.key = found.key;
   if (is_build(description)) {
     description.spec.command = {"gpl", "__environment", found.cache->path(), locked.file,
                                 locked.key};
     std::ranges::copy(locked.options, std::back_inserter(description.spec.command));
+    // The key describes this process's settings. The keeper may have those of an earlier one.
+    const std::vector<EnvironmentVariable> toolchain = config::toolchain_variables();
+    description.spec.env.insert(description.spec.env.begin(), toolchain.begin(), toolchain.end());
   } else if (found.is_complete) {
     attempt::CachedEnvironment(found.cache->path(), locked).apply_to(starting.order);
   }
