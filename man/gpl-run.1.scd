@@ -851,11 +851,10 @@ A queued job still imports the submitted copy of each editable install there, th
 directory _.gpl/python_ at the front of its PYTHONPATH. A source outside the current
 directory is staged for this if it has at most 256 MiB; otherwise *gpl* warns. A module
 that ignore rules exclude is imported from the original package, but data files need *--stage*.
-If the command, or a shell script, Python script or makefile that it names, replaces PYTHONPATH or runs
-*python -I* or *-E*, the environment is uploaded instead, as for another machine. If it cannot be, or a package has
-ignored files, *gpl* warns that the job will see later edits. A Python process of the job puts the
-directory back when it replaces PYTHONPATH for a child, and warns if the child's command line drops it. A local run
-starts at once, and imports the originals.
+For processes that replace PYTHONPATH or use *-I* or *-E*, _$TMPDIR/.gpl-python/bin_ precedes the environment
+on PATH, with stand-ins for its Python and its scripts. *sys.executable* and *sys.prefix* name the real
+environment. A shell that drops PYTHONPATH and also calls that environment by its absolute path, or activates
+it again, gets the originals. So does a local run, which starts at once.
 
 A file that you edited by hand in site-packages does not make two environments differ.
 With the machine's own Python, *torch.compile* needs Python.h (Debian: python3-dev). gpl
@@ -881,24 +880,25 @@ not known before the build.
 *--framework* is checked against the versions in the lock file. Framework builds are not checked
 against GPUs and drivers.
 
-Editable packages, and with pixi all local ones, are imported from the job's copy. uv installs them
-with their build backends, which fix a dynamic version at that time. Files that a backend writes into
-the project are not kept. With pixi, meson-python or scikit-build-core, or if a backend fails,
+Editable packages, and with pixi all local ones, are imported from the job's copy. The tool installs
+editable ones with their build backends, which fix a dynamic version at that time. Files that a backend writes into
+the project are not kept. With meson-python or scikit-build-core, if a backend fails, or if they are not editable,
 they get only the scripts and entry points of their _pyproject.toml_, and a dynamic
 version reads as 0.
 uv builds any other local package into the environment.
 
 A new environment is built when one of these changes: the lock file, the selection, the
 *tool.uv* tables, _.python-version_, the entry points, an editable package's _pyproject.toml_,
-_setup.py_, _setup.cfg_ or a file or variable in its *cache-keys*, a local package that uv builds, or
-the job's *UV_PYTHON* and *UV_NO_* variables. If uv has to build a package, the job's compiler settings
+_setup.py_, _setup.cfg_ or a file, variable or commit in its *cache-keys*, a local package that uv builds, or
+the job's *UV_PYTHON* and *UV_NO_* variables. If a package has to be built, the job's compiler settings
 count too, such as *CC*, *CFLAGS*, *CMAKE_ARGS*, *CUDA_HOME*, *FORCE_CUDA* and *TORCH_CUDA_ARCH_LIST*.
-uv then bypasses its own cache. An environment that no job uses can be evicted, and is built again.
+The tool then does not reuse the wheels that it compiled with other settings. An environment that no job uses can be evicted, and is built again.
 
-A build gets the worker's compiler settings, and its proxies unless they contain a login. It sees
+A build gets the worker's compiler settings, and its proxies unless they contain a login. A change of
+those settings, or of the shell's for a local run, causes a new build too. The build sees
 the machine's GPUs without holding one. With *hide_other_gpus*, it holds one of the job's GPUs if a
 package has no wheel. Such a build is never preempted. *uv cache clean* on the worker removes
-wheels that gpl 0.3.0 had compiled without a GPU.
+wheels that uv compiled with the machine's earlier settings, or under gpl 0.3.0 without a GPU.
 
 The build is a job of the same owner that reserves no CPUs or memory, and may take 4 hours. If it fails or
 is cancelled, the attempts that waited for it fail with exit code 125. *--retries* repeats the build,
@@ -910,14 +910,16 @@ run any job with the new lock file on that machine.
 two cases:
 
 - No machine can run the job's own environment, because of its platform, C library or Python
-  version. The environment must be the project's, or have only packages of _uv.lock_.
-- _COMMAND_ is *uv run* without *--no-sync*, and _.venv_ lacks a package or a version that
-  *uv export* selects. Without uv on your machine, conflicting extras and packages for some
-  platforms are not compared. The job uses _.venv_, with a warning, if the build fails or if _.venv_ has
-  packages that _uv.lock_ does not list.
+  version. The environment must be the project's, or have only packages of _uv.lock_. Installed
+  extras and groups are kept, unless the project declares conflicts. *gpl* names the extras that it
+  leaves out for that reason, or because their packages are only for some platforms.
+- _COMMAND_ is *uv run* without *--no-sync*, and *uv sync --dry-run* would install a package in
+  _.venv_, or replace its Python. Installed extras and groups are kept, and *gpl* names any further
+  package that differs. The job uses _.venv_, with a warning, if the build fails, if _.venv_ has
+  packages that _uv.lock_ does not list, or if uv would only build an editable package again.
 
-*uv run* gets a warning if a file in an editable package's *cache-keys* is newer than its build in _.venv_.
-Installed extras and groups are kept, unless the project declares conflicts between any.
+If your machine has no uv with *--dry-run*, or the interpreter of _.venv_ is a file inside the project, *gpl* reads
+_uv.lock_ itself. It then does not compare conflicting extras, editable packages or those for some platforms.
 
 ## conda and pixi
 
@@ -933,7 +935,7 @@ and follows the job's Python on PATH. gpl takes the
 one that *--environment* names, that of *pixi run*, *CONDA_PREFIX*, or the default one of the pixi
 workspace. If *--environment* names a Python environment or is *none*, there is no other. On a
 machine with another platform, an older C library or too little disk space, the job runs without it and
-gets a warning. So it does if the upload needs *--trust-project*.
+gets a warning. So it does if the upload is refused, or needs *--trust-project*.
 
 In a transferred environment, the worker replaces the original path wherever the installer
 wrote it, in text and binary files. It misses a path that was written through a symbolic
