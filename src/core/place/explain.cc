@@ -2,12 +2,14 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <string>
 #include <tuple>
 #include <utility>
 #include <vector>
 
 #include "core/place/explanation_parts.h"
+#include "core/place/peer_load.h"
 #include "core/place/steering.h"
 #include "core/pool/pool_explanation.h"
 #include "gpl/core/scheduler.h"
@@ -92,6 +94,35 @@ PeerAnswer answer_of(const Requirement& requirement, const PeerView& peer, Insta
 
 bool waits_for_device(const Reason& reason) {
   return reason.code == ReasonCode::gpu_held || reason.code == ReasonCode::gpu_memory_used;
+}
+
+/// The change that ends one reason to wait.
+struct AwaitedChange {
+  std::string text;
+  std::set<std::string> jobs;  ///< the holders, if the change is that some or all of them end
+  bool needs_all = false;
+
+  explicit AwaitedChange(const Reason& reason) : text(reason.remedies.front().change) {
+    std::vector<std::string> holders;
+    for (const std::string_view each : split(reason.holder, ','))
+      holders.emplace_back(trimmed(each));
+    needs_all = text == format_ends(holders, true);
+    if (needs_all || text == format_ends(holders, false))
+      jobs.insert(holders.begin(), holders.end());
+  }
+
+  bool implies(const AwaitedChange& other) const {
+    if (text == other.text || other.jobs.empty()) return text == other.text;
+    return needs_all ? std::ranges::includes(jobs, other.jobs)
+                     : !other.needs_all && jobs == other.jobs;
+  }
+};
+
+void add_change(std::vector<AwaitedChange>& changes, AwaitedChange added) {
+  if (std::ranges::any_of(changes, [&](const AwaitedChange& each) { return each.implies(added); }))
+    return;
+  std::erase_if(changes, [&](const AwaitedChange& each) { return added.implies(each); });
+  changes.push_back(std::move(added));
 }
 
 // The smaller, the sooner it may be.
@@ -232,38 +263,39 @@ std::vector<PeerView> all_views(const ClusterState& state) {
 }
 
 std::string awaited(const std::vector<Reason>& reasons) {
-  std::vector<std::string> devices;  // of kinds of which any will do
-  std::vector<std::string> parts;
+  std::vector<AwaitedChange> changes;
+  std::vector<AwaitedChange> devices;  // of kinds of which any will do
   for (const Reason& reason : reasons) {
     if (!reason.passes || reason.remedies.empty()) continue;
-    std::vector<std::string>& list = waits_for_device(reason) ? devices : parts;
-    const std::string& change = reason.remedies.front().change;
-    if (std::find(list.begin(), list.end(), change) == list.end()) list.push_back(change);
+    if (!waits_for_device(reason))
+      add_change(changes, AwaitedChange(reason));
+    else if (std::ranges::count(devices, reason.remedies.front().change, &AwaitedChange::text) == 0)
+      devices.emplace_back(reason);
   }
-  // One job may have both a device and the processors.
-  if (devices.size() == 1) std::erase(parts, devices.front());
-  // Once all of some jobs have ended, so have enough of them.
-  std::vector<std::string> certain = parts;
-  if (devices.size() == 1) certain.push_back(devices.front());
-  for (const std::string& all : certain) {
-    const std::string jobs_end = all.substr(0, all.size() - (all.ends_with(" ends") ? 1 : 0));
-    for (const char* some : {"enough of ", "enough tasks of "}) {
-      std::erase(parts, some + jobs_end);
-      if (std::ranges::count(devices, some + jobs_end) > 0) devices.clear();
-    }
-  }
-  // A job that must end is not named again among those of which some must.
-  const auto repeats_job = [&](const std::string& part) {
-    return part.starts_with("enough of ") &&
-           std::ranges::any_of(certain, [&](const std::string& one) {
-             if (!one.ends_with(" ends")) return false;
-             const std::string job = one.substr(0, one.rfind(' '));
-             return part.find(job + " ") != std::string::npos ||
-                    part.find(job + ",") != std::string::npos;
-           });
+  const auto is_implied = [&](const AwaitedChange& change) {
+    return std::ranges::any_of(changes,
+                               [&](const AwaitedChange& each) { return each.implies(change); });
   };
-  const bool may_need_more = std::erase_if(parts, repeats_job) > 0;
-  if (!devices.empty()) parts.push_back(joined(devices, " or "));
+  if (devices.size() == 1)
+    std::erase_if(changes, [&](const AwaitedChange& each) { return devices[0].implies(each); });
+  if (std::ranges::any_of(devices, is_implied)) devices.clear();
+
+  // A job that must end is not named again among those of which some must.
+  std::set<std::string> certain;
+  if (devices.size() == 1 && devices[0].needs_all) certain = devices[0].jobs;
+  for (const AwaitedChange& each : changes)
+    if (each.needs_all) certain.insert(each.jobs.begin(), each.jobs.end());
+  const bool may_need_more =
+      std::erase_if(changes, [&](const AwaitedChange& each) {
+        return !each.needs_all && std::ranges::find_first_of(each.jobs, certain) != each.jobs.end();
+      }) > 0;
+  const auto texts_of = [](const std::vector<AwaitedChange>& list) {
+    std::vector<std::string> texts(list.size());
+    std::ranges::transform(list, texts.begin(), &AwaitedChange::text);
+    return texts;
+  };
+  std::vector<std::string> parts = texts_of(changes);
+  if (!devices.empty()) parts.push_back(joined(texts_of(devices), " or "));
   if (may_need_more) parts.emplace_back("enough resources are free");
   return in_words(parts);
 }

@@ -90,12 +90,7 @@ Remedy wait_for(const Requirement& requirement, const KindFit& fit) {
   }
   const std::vector<std::string> holders = holders_of(by_jobs);
   const std::size_t free_then = fit.ready.size() + by_jobs.size();
-  std::string ends;
-  if (holders.size() == 1) {
-    ends = holders.front() + " ends";
-  } else if (!holders.empty()) {
-    ends = (free_then <= fit.asked ? "" : "enough of ") + in_words(holders) + " end";
-  }
+  std::string ends = format_ends(holders, holders.size() == 1 || free_then <= fit.asked);
   if (free_then >= fit.asked) return {std::move(ends)};
   std::string rest = "enough memory on its " + std::string(name_of(fit.kind)) +
                      (fit.all.size() == 1 ? " device" : " devices") + " is free";
@@ -292,9 +287,14 @@ std::string LoadUse::awaited_ends() const {
   if (holders_.empty() || holders_.size() > most_users_named || others_ > 0) return "";
   std::vector<std::string> names;
   for (const Holder& holder : holders_) names.push_back(holder.name);
-  const bool one = names.size() == 1;
-  if (all_must_end()) return in_words(names) + (one ? " ends" : " end");
-  return (one ? "enough tasks of " : "enough of ") + in_words(names) + " end";
+  return format_ends(names, all_must_end());
+}
+
+std::string format_ends(const std::vector<std::string>& holders, bool needs_all) {
+  if (holders.empty()) return "";
+  const bool is_one = holders.size() == 1;
+  if (needs_all) return in_words(holders) + (is_one ? " ends" : " end");
+  return (is_one ? "enough tasks of " : "enough of ") + in_words(holders) + " end";
 }
 
 std::optional<Instant> LoadUse::free_by() const {

@@ -27,6 +27,9 @@ std::string describe_uses(const Candidates& candidates, Instant now);
 /// Who has those that are not free, each once.
 std::vector<std::string> holders_of(const Candidates& candidates);
 
+/// Says that all of these holders end, or enough of them. Returns "" if there are none.
+std::string format_ends(const std::vector<std::string>& holders, bool needs_all);
+
 /// Who has what is missing of a peer's processors, or of its memory. Points into the PeerView that
 /// it was made of.
 class LoadUse {
