@@ -113,6 +113,44 @@ TEST_CASE("an estimate backfills a job only if it ends before the large job star
   CHECK((starts.at(quick).at == scene.now() + seconds(10)));
 }
 
+TEST_CASE("an estimate allows for a requested grace period, and for one that is being used") {
+  Explained scene({machine(8, {24})});
+  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
+  JobDescription job = with_limit(seconds(100), for_cards(1));
+  scene.run(job, PeerId{1}, a_card());
+  job.spec.stop->emplace().grace = seconds(60);
+  const JobId first = scene.submit(job);
+  const JobId second = scene.submit(job);
+  scene.now_ms += 103'000;
+  const auto starts = estimate_starts(scene.state, scene.now());
+  CHECK((starts.at(first).at == scene.now() + seconds(7)));
+  CHECK((starts.at(second).at == scene.now() + seconds(167)));
+}
+
+TEST_CASE("one waiting job is estimated to start in the pause before each retry") {
+  Explained scene({machine(8, {24})});
+  JobDescription retried = with_limit(seconds(100), for_cards(1));
+  retried.retries = 2;
+  scene.run(retried, PeerId{1}, a_card());
+  for (const int expected_s : {100, 210, 320, 330}) {
+    const JobId job = scene.submit(with_limit(seconds(10), for_cards(1)));
+    CHECK((estimate_starts(scene.state, scene.now()).at(job).at ==
+           scene.now() + seconds(expected_s)));
+  }
+}
+
+TEST_CASE("jobs that hold both CPUs and cards are named once, whatever the order of their cards") {
+  Explained scene({machine(2, {24, 24})});
+  scene.run(for_cards(1), PeerId{1}, a_card(1));
+  scene.now_ms += 1000;
+  scene.run(for_cards(1), PeerId{1}, a_card(0));
+  for (const int cards : {1, 2}) {
+    const std::string text = scene.headline(scene.submit(for_cards(cards)));
+    CHECK(text.find("job 2") != std::string::npos);
+    CHECK(text.find("job 2") == text.rfind("job 2"));
+  }
+}
+
 TEST_CASE("a job beside a free card is told for which job it is reserved") {
   Explained scene({machine(8, {24, 24})});
   scene.run(for_cards(1), PeerId{1}, a_card());

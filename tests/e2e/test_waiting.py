@@ -25,6 +25,8 @@ def test_each_queued_job_gets_its_own_estimate(node):
     starts = shell_in(node.place)("squeue --start -h -o %S").split()
     assert len(set(starts) - {"N/A"}) == 2
     assert shell_in(node.place)(f"squeue -h -j {third} -o %e")[0].isdigit()
+    array = node.submit("--gpus", "1", "--array", "1-3", "--", "true")
+    assert "for the job's next task" in ok(node, "explain", f"{array}.3")
 
 
 @pytest.mark.parametrize("option", ["--preemptible", "--gpu-idle-limit=1s"])

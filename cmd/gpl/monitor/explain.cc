@@ -40,7 +40,7 @@ int explain_one(Call& call, const wire::JobSummary& job) {
       call.session->ask_for<wire::Explained>(wire::AskExplanation{job.id, {}, {}, true});
   if (!explained.ok()) return complain_of_answer(explained.error(), *call.session);
   const Explanation& explanation = explained.value().explanation;
-  const std::string start = client::format_start(explanation, posix::wall_clock());
+  const std::string start = client::format_start(job, explanation, posix::wall_clock());
   if (!call.options.has("json"))
     return print((call.jobs.size() > 1 ? name_of_job(job.id) + ": " : "") +
                  client::explanation_words(explanation) +

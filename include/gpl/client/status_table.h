@@ -42,6 +42,6 @@ std::string job_text(const wire::JobSummary& job, Instant now,
                      const Explanation& wait = {});
 
 /// Returns the estimated start as text, or "" if there is none.
-std::string format_start(const Explanation& explanation, Instant now);
+std::string format_start(const wire::JobSummary& job, const Explanation& explanation, Instant now);
 
 }  // namespace gpl::client

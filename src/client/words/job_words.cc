@@ -377,11 +377,12 @@ std::string local_time(Instant at, Shown shown) {
   return time;
 }
 
-std::string format_start(const Explanation& explanation, Instant now) {
+std::string format_start(const wire::JobSummary& job, const Explanation& explanation, Instant now) {
   const StartEstimate* start = explanation.start->get();
   if (start == nullptr) return "";
-  return local_time(start->at) + ", in about " + format_short(std::max(start->at, now) - now) +
-         ", if jobs use their full time limits";
+  return local_time(start->at) + ", in about " +
+         format_short(std::max(start->at, now + seconds(1)) - now) +
+         (job.tasks > 1 ? " for the job's next task" : "") + ", if jobs use their full time limits";
 }
 
 std::string job_text(const wire::JobSummary& job, Instant now, const wire::JobResources& resources,
@@ -396,7 +397,7 @@ std::string job_text(const wire::JobSummary& job, Instant now, const wire::JobRe
   if (job.started_at) lines.add("started", at_words(*job.started_at, now));
   if (!wait.blocking_job.is_default())
     lines.add("reason", printable(headline_without_verdict(wait)));
-  lines.add("starts", format_start(wait, now));
+  lines.add("starts", format_start(job, wait, now));
   if (job.ended_at) lines.add("ended", at_words(*job.ended_at, now));
   lines.add("where", printable(joined(job.where, ", ")));
   lines.add("tasks", task_words(job, now));

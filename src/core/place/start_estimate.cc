@@ -6,8 +6,10 @@
 #include <string_view>
 
 #include "core/place/room.h"
+#include "core/state/next_step.h"
 #include "gpl/core/environment_builds.h"
 #include "gpl/core/fair_share.h"
+#include "gpl/core/held_attempts.h"
 #include "gpl/core/links.h"
 #include "gpl/core/path_checks.h"
 #include "gpl/core/scheduler.h"
@@ -29,6 +31,10 @@ class Timetable {
         release_in_view(machines_.back().idle, placed.allocation);
         add(machines_.size() - 1,
             {state.find_job(placed.job), now, latest_end(placed), placed.allocation});
+        if (placed.cancelled.empty() && state.find_job(placed.job)->description->retries > 0 &&
+            state.placed_with(placed).front() == id)
+          plan_retry(*state.find_job(placed.job),
+                     state.try_of(placed.job, placed.tasks.front().first) - 1, latest_end(placed));
       }
     }
   }
@@ -45,6 +51,9 @@ class Timetable {
       if (const PlacedTasks& placed = *state_.find_placed(id);
           state_.placed_with(placed).front() == id)
         own_ends.insert(latest_end(placed));
+    const std::uint32_t earlier_attempts = std::holds_alternative<Array>(job.description->shape)
+                                               ? 0
+                                               : state_.try_of(job.id, TaskId{0}) - 1;
     std::optional<StartEstimate> first;
     Instant from = std::max(now_, *ready);
     const std::uint64_t free_slots = state_.placings_left(job.id);
@@ -55,13 +64,14 @@ class Timetable {
         if (own_ends.empty() || *own_ends.begin() == unlimited) break;
         from = std::max(from, own_ends.extract(own_ends.begin()).value());
       }
-      std::optional<StartEstimate> start = book_task(job, asked, from);
+      std::optional<StartEstimate> start = book_task(job, asked, from, true);
       if (!start) {
         if (!has_reserved_ && fits_quota(job, now_)) reserve(job, asked);
         break;
       }
       from = start->at;
       own_ends.insert(end_after(job, from));
+      plan_retry(job, earlier_attempts, end_after(job, from));
       if (!first) first = std::move(start);
     }
     return first;
@@ -86,18 +96,53 @@ class Timetable {
     std::vector<Booking> bookings = {};
   };
 
+  struct Retry {
+    const JobRecord* job = nullptr;
+    std::uint32_t earlier_attempts = 0;
+  };
+
+  /// A job that asks for a grace period is expected to use it.
   static Instant end_after(const JobRecord& job, Instant start) {
-    const std::optional<Duration>& limit = job.description->spec.time_limit;
-    return limit && *limit < longest_duration && !is_service(*job.description) ? start + *limit
-                                                                               : unlimited;
+    const JobSpec& spec = job.description->spec;
+    if (!spec.time_limit || *spec.time_limit >= longest_duration || is_service(*job.description))
+      return unlimited;
+    return start + *spec.time_limit +
+           (*spec.stop ? (*spec.stop)->grace.value_or(Duration{}) : Duration{});
   }
 
   Instant latest_end(const PlacedTasks& placed) const {
     if (placed.tasks.front().first != placed.tasks.back().last ||
         state_.count_behind(placed, 1) > 0)
       return unlimited;
-    return std::max(now_ + seconds(1), end_after(*state_.find_job(placed.job),
-                                                 placed.begun ? placed.begun->at : now_));
+    const Instant end =
+        end_after(*state_.find_job(placed.job), placed.begun ? placed.begun->at : now_);
+    // A job that has outlived its limit is using the default grace period.
+    return std::max(now_ + seconds(1), end < now_ ? end + KeepingTimes().grace : end);
+  }
+
+  /// Notes the next attempt, if one follows an attempt that times out at `end`.
+  void plan_retry(const JobRecord& job, std::uint32_t earlier_attempts, Instant end) {
+    if (end == unlimited) return;
+    RetriedTasks attempts;
+    attempts.count = earlier_attempts;
+    if (const NextStep next = next_step(job, {TimedOut{}}, attempts, end); !next.outcome)
+      retries_.emplace(next.from, Retry{&job, next.attempts.count});
+  }
+
+  /// After its pause, a retry has its job's place in the queue again.
+  void book_retries_before(const JobRecord& job, Instant at) {
+    for (auto due = retries_.begin();
+         due != retries_.end() && due->first <= at && ++work_ < max_work;) {
+      const Retry retry = due->second;
+      if (retry.job->description->priority < job.description->priority) {
+        ++due;
+        continue;
+      }
+      if (const auto start = book_task(
+              *retry.job, asked_in_cluster(retry.job->description->requirement), due->first, false))
+        plan_retry(*retry.job, retry.earlier_attempts, end_after(*retry.job, start->at));
+      due = retries_.erase(due);
+    }
   }
 
   void add(std::size_t machine, Booking booking) {
@@ -194,10 +239,12 @@ class Timetable {
     return start;
   }
 
-  std::optional<StartEstimate> book_task(const JobRecord& job, const Requirement& asked,
-                                         Instant at) {
+  std::optional<StartEstimate> book_task(const JobRecord& job, const Requirement& asked, Instant at,
+                                         bool follows_retries) {
     const std::set<std::size_t>* among = nullptr;
     while (work_ < max_work) {
+      if (follows_retries) book_retries_before(job, at);
+      if (work_ >= max_work) break;
       const bool is_allowed = fits_quota(job, at);
       if (is_allowed)
         if (std::optional<StartEstimate> start = book_at(job, asked, at, among)) return start;
@@ -225,6 +272,7 @@ class Timetable {
   Instant now_;
   std::vector<Machine> machines_;
   std::map<Instant, std::set<std::size_t>> ends_;  ///< the machines on which a booking ends then
+  std::multimap<Instant, Retry> retries_;          ///< not booked yet, by the end of their pause
   bool has_reserved_ = false;
   std::size_t work_ = 0;
 };
