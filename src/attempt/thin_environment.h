@@ -18,8 +18,9 @@ std::vector<std::string> plan_thin_environment(const JobDescription& job,
                                                const std::string& temp_directory,
                                                const std::string& program);
 
-/// Creates the environment, and puts it before the real one on the command's PATH. Does nothing if
-/// the command has no import hook. Waits for the disk. After an error, the command is unchanged.
+/// Creates the environment, and puts it before the real one on the command's PATH. It changes what
+/// `which python` prints, so this does nothing unless the hook's sources have been edited since the
+/// submission. Waits for the disk. After an error, the command is unchanged.
 Status enter_thin_environment(posix::Command& command, const std::vector<std::string>& plan);
 
 }  // namespace gpl::attempt

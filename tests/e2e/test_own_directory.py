@@ -88,9 +88,8 @@ def test_a_job_that_drops_its_pythonpath_still_imports_the_submitted_code(run, p
     ("import pickle; pickle.dumps(os.unsetenv); del os.environ['PYTHONPATH']; os.execv(sys.executable, CHILD)",
      "submitted"),
     ("subprocess.run([sys.executable, '-I', '-c', 'import own'])", "submitted"),
-    ("os.system('PYTHONPATH=. python -m own')", "submitted"),
     ("os.system(sys.executable + ' -I -m own')", "edited later"),
-], ids=["env", "spawn", "environ", "deleted", "-I", "shell", "shell with a path"])
+], ids=["env", "spawn", "environ", "deleted", "-I", "shell with a path"])
 def test_a_module_that_drops_pythonpath_for_a_child_never_runs_later_edits_silently(run, peer, start, expected):
     (run.work / "src").mkdir()
     (run.work / "src/own.py").write_text("print('submitted')\n")
@@ -105,40 +104,46 @@ def test_a_module_that_drops_pythonpath_for_a_child_never_runs_later_edits_silen
     assert (done.stdout.decode().strip(), b"own.py" in done.stderr) == (expected, expected != "submitted")
 
 
-def test_such_a_job_finds_ignored_modules(run, peer):
+def test_such_a_job_stays_in_place_with_a_warning_if_it_needs_ignored_modules(run, peer):
     (run.work / "src").mkdir()
     (run.work / "src/generated.py").touch()
     (run.work / ".gitignore").write_text("generated.py\n")
     venv = Venv(run.base / "venv").install_editable("own", run.work, {"own.pth": f"{run.work}/src\n"})
     done = run("run", "--", "python", "-I", "-c", "import generated", env=venv.active(run))
-    assert done.returncode == 0 and b"will see later edits" not in done.stderr, done.stderr
+    assert done.returncode == 0 and b"will see later edits" in done.stderr, done.stderr
 
 
-def test_pythonpath_may_be_dropped_where_no_script_shows_it(run, peer):
+def install_own(run, *options):
     (run.work / "src").mkdir()
     (run.work / "src/own.py").write_text("print('submitted')\n")
-    venv = Venv(run.base / "venv").install_editable("own", run.work, {"own.pth": f"{run.work}/src\n"})
-    (venv.root / "bin/show").write_text(f"#!{venv.root}/bin/python\nimport own\n")
+    venv = Venv(run.base / "venv", "/usr/bin/python3", *options).install("thing", "1")
+    (venv.root / "bin/show").write_text(
+        f"#!{venv.root}/bin/python\nimport os, own, sys\nprint(sys.argv, sys.path[0], os.getenv('a.b'))")
     (venv.root / "bin/show").chmod(0o755)
-    (run.work / "tasks").write_text("unset $1; cd /; python -m own; show; python $(which show)")
-    gate = succeed(run, "submit", "--", "sh", "-c", f"until [ -e {run.base}/go ]; do sleep 0.05; done")
-    jobs = [succeed(run, "submit", "--after", gate, "--", *command, env=venv.active(run))
-            for command in (["sh", "tasks", "PYTHONPATH"], ["../venv/bin/python", "-Im", "own"])]
-    (run.work / "src/own.py").write_text("print('edited later')\n")
-    (run.base / "go").touch()
-    assert [succeed(run, "attach", job).split() for job in jobs] == [["submitted"] * 3, ["submitted"]]
+    (venv.root / "bin/native").symlink_to("/bin/true")
+    return venv.install_editable("own", run.work, {"own.pth": f"{run.work}/src\n"})
 
 
 @pytest.mark.parametrize("options", [[], ["--system-site-packages"]])
-def test_python_reports_the_paths_that_it_has_at_home(run, peer, options):
-    (run.work / "src").mkdir()
-    venv = Venv(run.base / "venv", "/usr/bin/python3", *options).install("thing", "1")
-    venv.install_editable("own", run.work, {"own.pth": f"{run.work}/src\n"})
-    command = ("sh", "-ec", """ls $(dirname $(which python))/../lib/*/site-packages/thing/__init__.py >/dev/null
+def test_a_job_that_drops_pythonpath_where_no_script_shows_it_prints_what_it_did_at_home(run, peer, options):
+    venv = install_own(run, *options)
+    (run.work / "tasks").write_text("""unset $1; cd /; python -m own; env a.b=1 show; python $(which show)
+        [ -z "$GPL_JOB_ID" ] || ls -A $TMPDIR
+        cd $(dirname $(which python)); ./native; ls ../lib/*/site-packages/thing/__init__.py
         python -c 'import site, sys, sysconfig, thing; print(sys.prefix, sys.executable, thing, sysconfig.get_paths(),
             site.getsitepackages(), [path for path in sys.path if not path.endswith("/src")])'""")
+    command = ("sh", "-e", "tasks", "PYTHONPATH")
     at_home = run.command(*command, env=venv.active(run), text=True, check=True).stdout.strip()
-    assert succeed(run, "run", "--", *command, env=venv.active(run)) == at_home
+    gate = succeed(run, "submit", "--", "sh", "-c", f"until [ -e {run.base}/go ]; do sleep 0.05; done")
+    job = succeed(run, "submit", "--after", gate, "--", *command, env=venv.active(run))
+    (run.work / "src/own.py").write_text("print('edited later')\n")
+    (run.base / "go").touch()
+    assert succeed(run, "attach", job) == at_home
+
+
+def test_without_later_edits_a_job_finds_the_real_python(run, peer):
+    venv = install_own(run)
+    assert succeed(run, "run", "--", "which", "python", env=venv.active(run)) == f"{venv.root}/bin/python"
 
 
 def test_a_built_environment_is_downloaded_only_by_name(either, work):

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "client/environments/editable_sources.h"
 #include "client/environments/locked_python.h"
 #include "client/environments/project_python.h"
 #include "client/environments/python_files.h"
+#include "client/environments/python_path_scan.h"
 #include "client/environments/tool_environment.h"
 #include "client/functions/module_files.h"
 #include "gpl/artifact/git_copy.h"
@@ -184,6 +186,36 @@ void choose_python(SubmissionRequest& request, bool runs_here, const Voice& voic
     voice.say(warning);
 }
 
+/// In place, only a hook on PYTHONPATH keeps later edits of editable installs from the job. Returns
+/// true if the job would drop that hook, and now uses an uploaded environment, which needs none.
+static bool copy_if_hook_is_bypassed(Session& session, SubmissionRequest& request,
+                                     const Voice& voice) {
+  const JobSpec& spec = request.job.spec;
+  JobPython& own = *request.job.requirement.python;
+  if (!own.has_sources || own.peer.empty() || spec.calls || spec.staging == StagingMode::none ||
+      !drops_python_path(spec.command, request.source))
+    return false;
+  const std::string cause = "the command or a script of it drops the job's PYTHONPATH, so ";
+  const std::string remedy =
+      ". To avoid that, extend the variable, as in PYTHONPATH=src:$PYTHONPATH, and do not pass -I "
+      "or -E to Python";
+  Requirement copied = request.job.requirement;
+  probe::read_needs(*request.python, *copied.python);
+  copied.python->peer.clear();
+  copied.python->travels = true;
+  copied.python->os = probe::host_facts(probe::SystemRoot()).os;
+  if (const Result<Explanation> said = ask_peers(session, copied);
+      !said.ok() || said.value().verdict == Verdict::never ||
+      !can_copy_editable_sources(*request.python)) {
+    voice.say("warning: " + cause +
+              "on this machine the job will see later edits to editable installs" + remedy);
+    return false;
+  }
+  voice.say(cause + "the environment is copied to keep later edits from the job" + remedy);
+  own = *copied.python;
+  return true;
+}
+
 static Status settle_own_python(Session& session, SubmissionRequest& request, const Voice& voice) {
   Requirement& asked = request.job.requirement;
   if (!asked.environment.empty()) return find_named(session, asked);
@@ -195,12 +227,7 @@ static Status settle_own_python(Session& session, SubmissionRequest& request, co
   // A peer takes every client on its Unix socket for a local one.
   if ((found.value().is_askers && !session.ssh()) || !own.has_sources)
     own.peer = found.value().peer;
-  constexpr FeatureLevel thin_environment_level = 5;
-  if (own.has_sources && !own.peer.empty() && !request.job.spec.calls &&
-      session.level() < thin_environment_level)
-    voice.say(
-        "warning: this machine's worker runs an older gpl, so a process that drops the job's "
-        "PYTHONPATH will see later edits to editable installs");
+  if (copy_if_hook_is_bypassed(session, request, voice)) return success();
   const Result<Explanation> said = ask_peers(session, asked);
   const Result<bool> is_lacked = is_only_lack(said, ReasonCode::environment_stayed);
   if (!is_lacked.ok()) return is_lacked.error();

@@ -158,6 +158,19 @@ void add_python_path(artifact::Selection& selection, JobSpec& spec, const std::s
   spec.python_path->emplace() = joined(places, ":");
 }
 
+bool can_copy_editable_sources(const probe::LocalPython& python) {
+  return std::ranges::all_of(python.sources, [&](const std::string& source) {
+    std::error_code missing;
+    const std::filesystem::path real = std::filesystem::canonical(source, missing);
+    if (missing || is_installed(source, python.environment.root)) return true;
+    const Result<artifact::Selection> files = select_source(real, python.environment.root, false);
+    return files.ok() &&
+           std::ranges::none_of(files.value().ignored, [&](const artifact::Ignored& each) {
+             return may_be_imported(real / each.path);
+           });
+  });
+}
+
 Result<bool> add_editable_sources(artifact::Selection& selection, const probe::LocalPython& python,
                                   const std::string& project, const std::string& temp_directory,
                                   const Voice& voice) {

@@ -22,4 +22,7 @@ Result<bool> add_editable_sources(artifact::Selection& selection, const probe::L
 void add_python_path(artifact::Selection& selection, JobSpec& spec, const std::string& source,
                      const Voice& voice);
 
+/// Whether an uploaded copy of the environment would have all that its editable packages have.
+bool can_copy_editable_sources(const probe::LocalPython& python);
+
 }  // namespace gpl::client

@@ -33,15 +33,15 @@ def _relocate(value: Any, copies: list[tuple[str, str]]) -> Any:
 
 
 class _UnstagedModuleFinder:
-    """Comes last, and finds the modules that were not staged, such as generated ones that git ignores."""
+    """Comes last, and finds a package's modules that were not staged, such as generated ones that git ignores."""
 
     def __init__(self, copies: list[tuple[str, str]]) -> None:
         self._copies = [(source, os.path.normpath(os.path.join(_JOB_DIRECTORY, copy))) for source, copy in copies]
 
     def find_spec(self, name: str, path: Sequence[str] | None,
                   target: object = None) -> importlib.machinery.ModuleSpec | None:
-        originals = [source + directory[len(copy):] for directory in (sys.path if path is None else path)
-                     for source, copy in self._copies if f"{directory}/".startswith(copy + "/")]
+        originals = [source + directory[len(copy):] for directory in path or () for source, copy in self._copies
+                     if (directory + "/").startswith(copy + "/")]
         return importlib.machinery.PathFinder.find_spec(name, originals) if originals else None
 
 
@@ -79,13 +79,13 @@ def _warn_if_bypassed(arguments: Any) -> None:
     drops = (r"\bPYTHONPATH=(?!\S*\$\{?PYTHONPATH)|\b(unset|-u) PYTHONPATH|\benv -i"
              r"|python[\d.]*( -\w+)* -[a-bd-lA-V]*[IE]")
     line = " ".join(map(os.fsdecode, words))
-    if _was_bypassed or (_THIN_PYTHON and sys.prefix + "/bin/" not in line) or not re.search(drops, line):
+    if _was_bypassed or (_THIN_PYTHON and line.startswith(_THIN_PYTHON)) or not re.search(drops, line):
         return
     _was_bypassed = True
     edited = _find_edited_module()
     if edited and sys.stderr:
-        print("gpl: warning: a child process drops the job's PYTHONPATH, so it sees edits made after the submission, "
-              f"such as in {edited!r}. Extend the variable instead, and do not pass -I or -E to Python",
+        print("gpl: warning: a child process drops the job's PYTHONPATH, so it may see edits made after the "
+              f"submission, such as in {edited!r}. Extend the variable instead, and do not pass -I or -E to Python",
               file=sys.stderr)
 
 

@@ -14,6 +14,8 @@ def _switch(thin: str) -> None:
     # Programs store these paths, and the thin environment ends with the job.
     sys.prefix = sys.exec_prefix = real
     sys.executable = os.path.join(real, "bin", os.path.basename(executable))
+    if vars(sys).get("_base_executable") == executable:  # Before Python 3.11. A new venv links to it.
+        vars(sys)["_base_executable"] = sys.executable
     site.PREFIXES[:] = [real if prefix == thin else prefix for prefix in site.PREFIXES]
     sys.path[:] = [path for path in sys.path if path != os.path.dirname(__file__)]
     if os.path.exists(os.path.join(real, "pyvenv.cfg")):
