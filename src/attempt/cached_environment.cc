@@ -171,19 +171,34 @@ std::string build_settings_in(std::vector<std::string> variables) {
   return joined(variables, "\n");
 }
 
-/// The tools reuse a wheel that they have compiled, whatever the settings and cards were.
-void choose_wheel_cache(const std::string& cache_directory, const probe::LockFile& lock,
-                        std::vector<std::string>& variables) {
+/// The tools reuse a wheel that they have compiled, whatever the settings and cards were. This
+/// therefore runs them with a cache for those, and leaves in `tool` the command that worked.
+Status install_packages(posix::Command& tool, const std::string& cache_directory,
+                        const probe::LockFile& lock, bool is_quiet) {
+  std::vector<std::string>& variables = tool.environment;
+  const std::string name =
+      tool.argv.front() == "uv" ? "UV_CACHE_DIR" : "PIXI_CACHE_PYPI_WHEELS_DIR";
   const bool holds_card = !posix::value_in(variables, "GPL_GPUS").value_or("").empty();
-  if (holds_card && !posix::value_in(variables, "UV_CACHE_DIR") &&
-      !posix::value_in(variables, "UV_OFFLINE"))
-    variables.push_back("UV_CACHE_DIR=" + cache_directory + "/uv-gpu");
-  // For other settings, uv gets --no-cache. pixi has no such option.
   const std::string settings = build_settings_in(variables) + (holds_card ? "with a card" : "");
-  if (!settings.empty() && lock.builds(probe::LockedPackage::Source::archive) &&
-      !posix::value_in(variables, "PIXI_CACHE_PYPI_WHEELS_DIR"))
-    variables.push_back("PIXI_CACHE_PYPI_WHEELS_DIR=" + cache_directory + "/pixi-" +
-                        artifact::digest_of(settings).hex().substr(0, 16));
+  if (settings.empty() || !lock.builds(probe::LockedPackage::Source::archive) ||
+      posix::value_in(variables, name) || posix::value_in(variables, "UV_OFFLINE") ||
+      std::ranges::count(tool.argv, "--no-cache") > 0)
+    return run_package_tool(tool, is_quiet);
+  variables.push_back(name + "=" + cache_directory + "/" + tool.argv.front() + "-" +
+                      artifact::digest_of(settings).hex().substr(0, 16));
+  Status ran = run_package_tool(tool, is_quiet);
+  // A machine without a network may have all packages in the usual cache.
+  const auto says = [&](const char* text) {
+    return ran.error().message.find(text) != std::string::npos;
+  };
+  if (ran.ok() ||
+      (!says("Failed to fetch") && !says("error sending request") && !says("Network connectivity")))
+    return ran;
+  variables.pop_back();
+  (void)posix::write_all(STDERR_FILENO,
+                         "gpl: warning: the packages cannot be downloaded. Trying the usual cache, "
+                         "whose wheels may have been compiled with other settings\n");
+  return run_package_tool(tool, is_quiet);
 }
 
 }  // namespace
@@ -253,13 +268,15 @@ Status CachedEnvironment::install(const std::string& job_directory,
            name == "PIXI_ENVIRONMENT_NAME";
   });
   variables.push_back("UV_PROJECT_ENVIRONMENT=" + root_);
-  choose_wheel_cache(std::string(ancestor_of(directory_, 2)), recipe.value().lock, variables);
   const std::string project = job_directory + "/" + project_prefix(locked_);
   posix::Command command{install_arguments(locked_, recipe.value().lock), std::move(variables),
                          uses_pixi(locked_) ? directory_ + "/" + build_tree : project};
   if (uses_pixi(locked_))
     if (Status made = make_pixi_workspace(project, command.working_folder); !made.ok()) return made;
-  if (Status ran = run_package_tool(command, is_quiet); !ran.ok()) return ran;
+  if (Status ran = install_packages(command, std::string(ancestor_of(directory_, 2)),
+                                    recipe.value().lock, is_quiet);
+      !ran.ok())
+    return ran;
   if (::access(root_.c_str(), F_OK) != 0)
     return Error{Code::not_found, command.argv.front() + " did not create " + root_};
 

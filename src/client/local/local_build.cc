@@ -1,6 +1,7 @@
 #include "client/local/local_build.h"
 
 #include "gpl/attempt/cached_environment.h"
+#include "gpl/attempt/environment_recipe.h"
 #include "gpl/probe/machine.h"
 
 namespace gpl::client {
@@ -23,6 +24,15 @@ std::vector<std::string> local_build_variables(const SubmissionRequest& request)
   return variables;
 }
 
+bool builds_packages(const std::string& directory, const LockedEnvironment& locked) {
+  using Source = probe::LockedPackage::Source;
+  const Result<attempt::EnvironmentRecipe> recipe = attempt::read_recipe(directory, locked);
+  if (!recipe.ok()) return false;
+  const probe::LockFile& lock = recipe.value().lock;
+  return lock.builds(Source::archive) || lock.builds(Source::directory) ||
+         lock.builds(Source::editable);
+}
+
 }  // namespace
 
 Result<std::shared_ptr<attempt::JobCache>> build_locally(const SubmissionRequest& request,
@@ -30,7 +40,9 @@ Result<std::shared_ptr<attempt::JobCache>> build_locally(const SubmissionRequest
                                                          AttemptOrder& order, const Voice& voice) {
   Boxed<LockedEnvironment>& locked = *order.description.requirement.locked;
   if (!locked) return std::shared_ptr<attempt::JobCache>();
-  *locked = attempt::with_own_toolchain(*locked);
+  if (LockedEnvironment own = attempt::with_own_toolchain(*locked);
+      own.key != locked->key && builds_packages(request.source, own))
+    *locked = std::move(own);
   auto cache = attempt::JobCache::open_locked(state_directory, attempt::cache_key({}, nullptr),
                                               attempt::CachedEnvironment::name_of(*locked));
   if (!cache.ok()) return cache;
