@@ -12,14 +12,27 @@
 namespace gpl::probe {
 namespace {
 
+/// uv starts each Python on PATH while it searches for a version.
+std::string without_environments(std::string_view path) {
+  std::vector<std::string> kept;
+  for (const std::string_view entry : split(path, ':'))
+    if (entry.starts_with('/') && !SystemRoot().exists(std::string(entry) + "/../pyvenv.cfg"))
+      kept.emplace_back(entry);
+  return kept.empty() ? "/usr/bin:/bin" : joined(kept, ":");
+}
+
 ProbeAnswer query_tool(std::vector<std::string> words, const std::string& directory,
                        const std::string& setting = "NO_COLOR=1") {
   posix::Command command{std::move(words), own_environment(), directory};
+  if (const posix::Program tool = posix::find_program(command); tool.failure.errno_value == 0)
+    command.argv.front() = tool.path;
+  const std::string path =
+      without_environments(posix::value_in(command.environment, "PATH").value_or(""));
   std::erase_if(command.environment, [](std::string_view entry) {
-    return has_word("UV_PROJECT_ENVIRONMENT UV_FROZEN UV_LOCKED PIXI_FROZEN VIRTUAL_ENV",
+    return has_word("UV_PROJECT_ENVIRONMENT UV_FROZEN UV_LOCKED PIXI_FROZEN VIRTUAL_ENV PATH",
                     entry.substr(0, entry.find('=')));
   });
-  command.environment.push_back(setting);
+  command.environment.insert(command.environment.end(), {setting, "PATH=" + path});
   return run_probes({{command}}).front();
 }
 
