@@ -89,7 +89,7 @@ def test_different_builds_within_an_array_get_a_warning(lab, laptop):
         said = succeeds(laptop, "run", "--gpus", "1", "--array", "1-2", "--", "solver").stderr
         assert ("different builds of solver" in said) == (versions == "12")
     write_files(laptop.work, {"job.sbatch": "#!/bin/sh\n#SBATCH --array=1-2 --gpus=1\nsolver\n"})
-    assert "different builds" in succeeds(laptop, "run", "--needs", "solver", "job.sbatch").stderr
+    assert "builds of their programs" in succeeds(laptop, "run", "--needs", "solver", "job.sbatch").stderr
 
 
 @pytest.mark.parametrize("target, machine", [(86, "lab1"), (90, "lab2"), (120, "lab")])

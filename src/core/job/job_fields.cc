@@ -72,7 +72,7 @@ using SpecFields = FieldTable<
     Field<&JobSpec::has_newer_calls, rerun>,
     Field<&JobSpec::layout, history, interpreter, notification, build, session, rerun>,
     Field<&JobSpec::omits_project_files, session, rerun>,
-    Field<&JobSpec::needs, interpreter, session, rerun>>;
+    Field<&JobSpec::needs, history, interpreter, session, rerun>>;
 
 using RequirementFields = FieldTable<
     Field<&Requirement::gpus, session, rerun_merged>,
