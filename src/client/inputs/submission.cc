@@ -440,11 +440,14 @@ Status Submission::take_trees(Session* session, const Voice& voice) {
   std::vector<artifact::Note> notes = selection_.notes;
   for (const auto* files : {&python_files_, &tool_files_}) {
     if (files->empty()) continue;
+    const bool can_restore_command = !*job().spec.has_long_command ||
+                                     command_without_tools_.empty() ||
+                                     command_without_tools_.front() == job().spec.command.front();
     const bool is_python = files == &python_files_;
     const std::string& root = is_python ? request_.python->environment.root : request_.tools->root;
     const Result<Tree> tree = take_tree(session, root, *files, notes, voice, "/");
-    if (!tree.ok() && !is_python && tree.error().code != Code::busy && session != nullptr &&
-        session->connected()) {
+    if (!tree.ok() && !is_python && can_restore_command && tree.error().code != Code::busy &&
+        session != nullptr && session->connected()) {
       drop_tools(tree.error(), voice);
       continue;
     }
