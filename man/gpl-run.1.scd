@@ -820,8 +820,9 @@ environments and uv's Python builds include their interpreter. System libraries 
 uploaded.
 
 In a project's own environment, *uv run* starts its command directly and installs nothing.
-If _.venv_ lacks a package, see Lock files below.
-With *--with* or *--env-file*, it runs the machine's uv on that environment. With other
+If it starts _COMMAND_ and _.venv_ lacks a package, see Lock files below. Anywhere else, as in a script, it warns of
+the packages that the machine's uv would install, or that there is no uv to check them. *--no-sync* skips that check.
+With *--with*, *--env-file* or *UV_ENV_FILE*, it runs the machine's uv on that environment. With other
 options that install packages or select a project, and for all other uv commands, it runs
 the machine's uv unchanged. *pixi run* is removed from _COMMAND_ if a program of the
 environment follows it. *gpl* then warns of the packages that pixi would have installed first.
@@ -851,10 +852,15 @@ A queued job still imports the submitted copy of each editable install there, th
 directory _.gpl/python_ at the front of its PYTHONPATH. A source outside the current
 directory is staged for this if it has at most 256 MiB; otherwise *gpl* warns. A module
 that ignore rules exclude is imported from the original package, but data files need *--stage*.
-For processes that replace PYTHONPATH or use *-I* or *-E*, _$TMPDIR/.gpl-python/bin_ precedes the environment
-on PATH, with stand-ins for its Python and its scripts. *sys.executable* and *sys.prefix* name the real
-environment. A shell that drops PYTHONPATH and also calls that environment by its absolute path, or activates
-it again, gets the originals. So does a local run, which starts at once.
+If the command, or a shell script, Python script or makefile that it names, replaces PYTHONPATH or runs
+*python -I* or *-E*, the environment is uploaded instead, as for another machine. If it cannot be, or a package has
+ignored files, *gpl* warns that the job will see later edits. A Python process of the job puts the
+directory back when it replaces PYTHONPATH for a child, and warns if the child's command line drops it. A local run
+starts at once, and imports the originals.
+
+If those sources were edited before the job starts, its PATH also gets stand-ins for the environment's Python
+and scripts, which import the copy without PYTHONPATH. They end with the job, so store *sys.executable*
+instead of the output of *which python*. Jobs with *--nodes*, sessions and functions get none.
 
 A file that you edited by hand in site-packages does not make two environments differ.
 With the machine's own Python, *torch.compile* needs Python.h (Debian: python3-dev). gpl
@@ -894,11 +900,14 @@ the job's *UV_PYTHON* and *UV_NO_* variables. If a package has to be built, the 
 count too, such as *CC*, *CFLAGS*, *CMAKE_ARGS*, *CUDA_HOME*, *FORCE_CUDA* and *TORCH_CUDA_ARCH_LIST*.
 The tool then does not reuse the wheels that it compiled with other settings. An environment that no job uses can be evicted, and is built again.
 
-A build gets the worker's compiler settings, and its proxies unless they contain a login. A change of
-those settings, or of the shell's for a local run, causes a new build too. The build sees
-the machine's GPUs without holding one. With *hide_other_gpus*, it holds one of the job's GPUs if a
+A build gets the worker's compiler settings, and its proxies unless they contain a login. If a GPU job has a
+package without a wheel, a change of those settings causes a new build too. So does a change of the shell's
+settings for a local run. The tool gets a separate cache for the machine's settings, unless *UV_OFFLINE* or its own
+variable for the cache is set. If it then cannot download the packages, the build warns and uses the usual cache.
+
+A build sees the machine's GPUs without holding one. With *hide_other_gpus*, it holds one of the job's GPUs if a
 package has no wheel. Such a build is never preempted. *uv cache clean* on the worker removes
-wheels that uv compiled with the machine's earlier settings, or under gpl 0.3.0 without a GPU.
+wheels that gpl 0.3.0 had compiled without a GPU.
 
 The build is a job of the same owner that reserves no CPUs or memory, and may take 4 hours. If it fails or
 is cancelled, the attempts that waited for it fail with exit code 125. *--retries* repeats the build,
@@ -917,6 +926,7 @@ two cases:
   _.venv_, or replace its Python. Installed extras and groups are kept, and *gpl* names any further
   package that differs. The job uses _.venv_, with a warning, if the build fails, if _.venv_ has
   packages that _uv.lock_ does not list, or if uv would only build an editable package again.
+  A machine without uv passes the job on to another if it can, except with *--nodes*.
 
 If your machine has no uv with *--dry-run*, or the interpreter of _.venv_ is a file inside the project, *gpl* reads
 _uv.lock_ itself. It then does not compare conflicting extras, editable packages or those for some platforms.

@@ -24,6 +24,7 @@
 #include "gpl/attempt/lent_work.h"
 #include "gpl/config/configuration.h"
 #include "gpl/config/job_environment.h"
+#include "gpl/core/command_line.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/packed_environment.h"
 #include "gpl/core/scheduler.h"
@@ -157,10 +158,18 @@ void follow_python(const AttemptOrder& order, std::string& program) {
 }
 
 /// `/path/to/uv run` reaches the stand-in too, since the worker may have no uv at that path.
-void use_uv_stand_in(const std::string& folder, std::vector<std::string>& words,
-                     std::vector<EnvironmentVariable>& variables) {
-  if (words.size() < 2 || !words[0].ends_with("/uv") || words[1] != "run") return;
-  variables.push_back({"GPL_UV", std::exchange(words[0], folder + "/uv")});
+void use_uv_stand_in(const std::string& folder, const JobDescription& job,
+                     std::vector<std::string>& words, std::vector<EnvironmentVariable>& variables) {
+  if (words.size() < 2 || base_name(words[0]) != "uv" || words[1] != "run") return;
+  // A task's own values may select other packages than the client has checked.
+  const auto selects_by_task = [](const std::string& option, const std::string& next) {
+    return (option.starts_with("--extra") || option.starts_with("--group") ||
+            option.starts_with("--package")) &&
+           (option.find('=') != option.npos ? option : next).find('{') != std::string::npos;
+  };
+  if (std::ranges::adjacent_find(job.spec.command, selects_by_task) == job.spec.command.end())
+    variables.push_back({"_GPL_UV_CHECKED", "first"});
+  if (words[0] != "uv") variables.push_back({"GPL_UV", std::exchange(words[0], folder + "/uv")});
 }
 
 /// What an environment that has travelled has to be told.
@@ -582,7 +591,7 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
   source.asked.insert(source.asked.begin(), of_slurm.begin(), of_slurm.end());
   std::ranges::move(requeue_variables(order, site, temp_folder), std::back_inserter(source.asked));
   follow_python(order, words.front());
-  if (!found.uv_folder.empty()) use_uv_stand_in(found.uv_folder, words, source.asked);
+  if (!found.uv_folder.empty()) use_uv_stand_in(found.uv_folder, job, words, source.asked);
   if (!is_gang(job)) {
     const std::vector<EnvironmentVariable> ports =
         assign_rendezvous_port(spec, found.inherited, words);

@@ -13,37 +13,79 @@ namespace {
 constexpr std::string_view uv_script = R"sh(#!/bin/sh
 # Written by gpl: 'uv run' uses the environment that came with the job. See gpl-run(1).
 
-real_uv() {
+find_uv() {
   gpl_uv=$(
     set -f; IFS=:; gpl_path=
     for each in $PATH; do case $each in */python/uv) ;; *) gpl_path=$gpl_path$each: ;; esac; done
     PATH=$gpl_path$HOME/.local/bin
     command -v "${GPL_UV:-uv}" || command -v uv
-  ) && exec "$gpl_uv" "$@"
+  )
+}
+
+real_uv() {
+  find_uv && exec "$gpl_uv" "$@"
   printf 'gpl: uv is not installed on %s, and %s needs it\n' "$GPL_PEER" "$gpl_cause" >&2
   exit 127
 }
 
+warn() { printf 'gpl: warning: %s\n' "$*" >&2; }
+
+# Warns if uv would change the environment for these options, once for each project and selection.
+check_environment() (
+  set -f
+  gpl_top=$PWD
+  until [ -e "$gpl_top/uv.lock" ]; do
+    case $gpl_top in */*) gpl_top=${gpl_top%/*} ;; *) exit ;; esac
+  done
+  gpl_mark=${TMPDIR:-/tmp}/.gpl-uv-$(printf %s "$GPL_JOB_ID $gpl_top $1" | cksum | tr ' ' -)
+  mkdir "$gpl_mark" 2>/dev/null || [ ! -e "$gpl_mark" ] || exit
+  gpl_remedy="Run 'uv sync$1' before you submit, or start the job's command with 'uv run$1'"
+  unset UV_FROZEN UV_LOCKED
+  export UV_PROJECT_ENVIRONMENT="$VIRTUAL_ENV" UV_PYTHON="$VIRTUAL_ENV/bin/python" UV_OFFLINE=1
+  find_uv && gpl_plan=$("$gpl_uv" sync --frozen --dry-run --inexact --color=never $1 2>&1) || {
+    gpl_error=$(printf '%s\n' "${gpl_plan-}" | grep '^error: ') || gpl_error="$GPL_PEER has no usable uv"
+    warn "cannot check that the job has the packages of 'uv run$1' ($gpl_error). $gpl_remedy"
+    exit
+  }
+  # The job's copy of a local package has another path, so only its name or its wheel's counts.
+  gpl_lacks=$(printf '%s\n' "$gpl_plan" | awk '
+    { key = $2; sub(/==.*/, "", key) }
+    /\.whl/ { key = $NF; gsub(/.*\/|\.whl.*/, "", key) }
+    $1 == "-" { installed[key] = 1 }
+    $1 == "+" && !(/file:\/\// && installed[key]) && ++count <= 3 { printf "%s%s", (count > 1 ? ", " : ""), $2 }
+    END { if (count > 3) printf " and %d more", count - 3 }')
+  [ -z "$gpl_lacks" ] || warn "the job lacks $gpl_lacks, which 'uv run$1' would install. $gpl_remedy"
+  [ -n "$gpl_frozen" ] || ! "$gpl_uv" lock --check --no-build 2>&1 | grep -q 'needs to be updated' ||
+    warn "uv.lock seems not to match the project's dependencies, so the job gets the old versions. Run 'uv lock'"
+) </dev/null
+
 # Returns 1 if uv must add to the job's environment, and 2 if it must choose another one.
 run_directly() {
-  gpl_python=
+  gpl_python= gpl_adds= gpl_selection= gpl_frozen=${UV_FROZEN-} gpl_no_sync=${UV_NO_SYNC-}
   while [ $# -gt 0 ]; do
     gpl_cause="'uv run ${1%%=*}'"
     case $1 in
       --) shift; break ;;
       -m | --module) gpl_python='python -m' ;;
-      --frozen | --locked | --no-sync | --offline | --active | --exact | --inexact | --no-editable) ;;
-      -q | --quiet | -n | --no-cache | --no-progress | --dev | --no-dev | --no-default-groups | --all-*) ;;
-      --extra=* | --no-extra=* | --group=* | --no-group=* | --only-group=* | --package=*) ;;
-      --extra | --no-extra | --group | --no-group | --only-group | --package) [ $# -gt 1 ] || return 2; shift ;;
-      -w | --with* | --env-file*) return 1 ;;
-      -*) return 2 ;;
+      --no-sync) gpl_no_sync=1 ;;
+      --frozen) gpl_frozen=1 ;;
+      --locked | --offline | --active | --exact | --inexact | --no-editable) ;;
+      -q | --quiet | -n | --no-cache | --no-progress | --dev) ;;
+      --no-dev | --no-default-groups | --all-* | --extra=* | --no-extra=* | --group=* | --no-group=* | \
+        --only-group=* | --package=*) gpl_selection="$gpl_selection $1" ;;
+      --extra | --no-extra | --group | --no-group | --only-group | --package)
+        [ $# -gt 1 ] || return 2
+        gpl_selection="$gpl_selection $1=$2"
+        shift ;;
+      -w | --with | --with-editable | --with-requirements | --env-file) gpl_adds=$gpl_cause; [ $# = 1 ] || shift ;;
+      --with* | --env-file*) gpl_adds=$gpl_cause ;;
+      -*) [ -n "$gpl_adds" ] || return 2; break ;;
       *) break ;;
     esac
     shift
   done
   [ $# -gt 0 ] || return 2
-  if [ -z "$gpl_python" ]; then
+  if [ -z "$gpl_python$gpl_adds" ]; then
     case $1 in
       *://*) return 2 ;;
       *.py)
@@ -52,6 +94,14 @@ run_directly() {
       *.pyc | *.pyz) gpl_python=python ;;
       *) [ ! -f "$1/__main__.py" ] || command -v "$1" >/dev/null || gpl_python=python ;;
     esac
+  fi
+  # The client has checked a 'uv run' that starts the job's command.
+  [ "${_GPL_UV_CHECKED-}" != first ] || export _GPL_UV_CHECKED="$gpl_selection"
+  [ -n "$gpl_no_sync" ] || [ "${_GPL_UV_CHECKED-none}" = "$gpl_selection" ] || check_environment "$gpl_selection"
+  [ -z "$gpl_adds" ] || { gpl_cause=$gpl_adds; return 1; }
+  if [ -n "${UV_ENV_FILE-}" ]; then
+    ! find_uv || return 1
+    warn "UV_ENV_FILE is ignored, because $GPL_PEER has no uv. Pass --env-file to gpl"
   fi
   case :$PATH: in *:"$VIRTUAL_ENV/bin":*) ;; *) PATH=$VIRTUAL_ENV/bin:$PATH ;; esac
   [ -n "$gpl_python" ] || command -v -- "$1" >/dev/null || { printf 'gpl: %s: command not found\n' "$1" >&2; exit 127; }

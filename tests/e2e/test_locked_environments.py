@@ -159,8 +159,15 @@ def test_the_compiler_settings_that_a_build_inherits_are_part_of_its_key(gpl):
             laptop.env["CUDA_HOME"] = lab1.env["CUDA_HOME"] = toolkit
             lab1.stop()
             lab1.work_on()
-            for where in ("--local", "--on=lab1"):
-                assert toolkit in succeeds(laptop, "run", where, *LOCKED, "--", *SHOW_BUILD).stdout
+            for where in (["--local"], ["--on=lab1", "--gpus=1"]):
+                assert toolkit in succeeds(laptop, "run", *where, *LOCKED, "--", *SHOW_BUILD).stdout
+
+
+def test_a_machine_without_a_network_builds_from_the_usual_cache(laptop, tmp_path):
+    offline = '[ -z "$UV_CACHE_DIR" ] || { echo "error: Failed to fetch: thing" >&2; exit 2; }\nroot='
+    write_files(tmp_path, {"uv": FAKE_UV.replace("root=", offline)}, 0o755)
+    done = laptop.bash(f"PATH={tmp_path}:$PATH CC=cc gpl run --local --environment uv.lock -- show", text=True)
+    assert done.stdout == "locked\n" and "compiled with other settings" in done.stderr
 
 
 def test_a_lock_file_that_changes_before_the_build_is_not_cached_under_the_old_key(lab, gate):
@@ -212,6 +219,18 @@ def test_a_job_leaves_a_machine_without_uv_and_fails_if_no_other_fits(gpl):
         for shape in ([], ["--array", "1-999", "--retries", "2"]):
             fails("--gpus", "1", "--exclude", "lab2", *shape)
         fails("--gpus", "1", "--nodes", "2")
+
+
+def test_an_outdated_environment_is_used_only_if_no_machine_has_uv(gpl):
+    with site(gpl, {}) as (laptop, _, lab2):
+        write_files(laptop.work, PROJECT)
+        Venv(laptop.work / ".venv").install("thing", "0")
+        show = ("uv", "run", "python", "-c", "import thing; print('has', thing.version)")
+        array = ("run", "--gpus", "1", "--array", "1-4", "--", *show)
+        assert succeeds(laptop, *array).stdout.count("has 0") == 4
+        assert "has no usable uv" in succeeds(laptop, "run", "--", "env", *show).stderr
+        write_files(lab2.bin, {"uv": FAKE_UV}, 0o755)
+        assert succeeds(laptop, *array).stdout.count("has locked") == 4
 
 
 def test_a_projects_lock_file_is_explained_in_a_subdirectory(laptop):

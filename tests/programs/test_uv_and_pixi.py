@@ -147,7 +147,7 @@ def test_the_queries_run_no_code_of_the_environment(laptop):
     marker = laptop.home / "ran"
     next(laptop.work.glob(".venv/lib/*/site-packages")).joinpath("x.pth").write_text(
         f"import os; os.mkdir('{marker}')")
-    submit = "UV_NO_CACHE=1 gpl run -- uv run -m kernels"
+    submit = "PATH=$PWD/.venv/bin:$PATH UV_NO_CACHE=1 gpl run -- uv run -m kernels"
     assert shell(laptop, submit) == "2\n"
     write_files(laptop.work, {"python": f"#!/bin/sh\nmkdir {marker}"}, 0o755)
     shell(laptop, f"ln -sf ../../python .venv/bin/python && {submit}")
@@ -193,6 +193,30 @@ def test_uv_run_with_conflicting_extras(laptop, client):
                      'conflicts = [[{extra = "cpu"}, {extra = "cuda"}]]')
     assert compare(laptop, f"uv sync --extra cpu && {client} run", "uv run --extra cuda -m kernels") == "2\n"
     assert "`typo`" in shell(laptop, f"{client} run -- uv run --extra typo -m kernels 2>&1")
+
+
+def test_uv_run_in_a_script_or_a_grid_names_the_difference(laptop):
+    write_uv_project(laptop, """dependencies = ["other"]
+        optional-dependencies = {cpu = ["kernels==1"], cuda = ["kernels==2"]}
+        [build-system]
+        requires = ["uv_build"]
+        build-backend = "uv_build"
+        """, """conflicts = [[{extra = "cpu"}, {extra = "cuda"}]]
+        sources.other.path = "wheels/other-1-py3-none-any.whl"
+        """)
+    write_files(laptop.work, {"src/p/__init__.py": "", "settings": "A=1",
+                              "job": 'for n in 1 2; do uv run "$@" -m kernels; done'})
+    shell(laptop, "uv sync --extra cpu")
+    for options in ("", "--extra cpu", "--no-sync --extra cuda"):
+        assert shell(laptop, f"gpl run -- sh job {options} 2>&1") == "1\n1\n"
+    for command in ("-- sh job --extra cuda", "--environment uv.lock:cpu -- sh job --extra=cuda",
+                    "--grid x=cpu,cuda -- uv run --extra {x} -m kernels"):
+        assert shell(laptop, f"gpl run {command} 2>&1").count("lacks kernels==2, which") == 1
+    assert "`typo`" in shell(laptop, "gpl run -- sh job --extra typo 2>&1")
+    assert "such as kernels" in shell(laptop, "gpl run -- uv run --exact true 2>&1")
+    assert shell(laptop, "gpl run --env UV_ENV_FILE=settings -- uv run printenv A") == "1\n"
+    assert "Run 'uv lock'" in shell(laptop, "sed -i s/other-1/other-2/ pyproject.toml && gpl run -- sh job 2>&1")
+    assert "lacks other" in shell(laptop, "uv lock && gpl run -- sh job 2>&1")
 
 
 def test_the_projects_backend_decides_how_it_is_installed(laptop):
@@ -243,3 +267,31 @@ def test_pixi_run_after_a_changed_pin(laptop, tmp_path, client, options):
                        "pixi run solver") == f"{version} native env.sh\n"
         if version == "1" and client == "gpl":
             assert ".pixi" not in shell(laptop, "gpl ls last 2>&1")
+
+
+@pytest.mark.parametrize("client", CLIENTS)
+def test_pixi_run_with_conflicting_environments(laptop, tmp_path, client):
+    write_channel(tmp_path)
+    write_files(laptop.work, {"pixi.toml": f"""feature.cpu.dependencies.solver = "==1"
+        feature.cuda.dependencies.solver = "==2"
+        environments = {{default = ["cpu"], cuda = ["cuda"]}}
+        activation.env.TOOLS = "/dev/null"
+        [workspace]
+        channels = ["file://{tmp_path}"]
+        platforms = ["{SUBDIR}"]
+        conda-pypi-map = {{}}"""})
+    # The first run at home installs that environment.
+    for options in ("", "", "--environment pixi.lock"):
+        assert compare(laptop, f"pixi install >&2 && {client} run {options}", "pixi run -e cuda solver")[0] == "2"
+
+
+def test_a_changed_setting_of_the_machine_compiles_a_package_again(laptop, tmp_path):
+    write_files(tmp_path / "q-1", {
+        "backend.py": BACKEND.replace("p-1", "q-1").replace("Name: p", "Name: q").replace("_editable", "_wheel"),
+        "src/lib.rs": "7", "pyproject.toml": '[project]\nname = "q"\nversion = "1"\n[build-system]\nrequires = []\n'
+                                             'build-backend = "backend"\nbackend-path = ["."]'})
+    write_uv_project(laptop, 'dependencies = ["q"]')
+    shell(laptop, f"tar -C {tmp_path} -czf wheels/q-1.tar.gz q-1 && uv lock")
+    for value in "01":
+        built = shell(laptop, f"FORCE_CUDA={value} gpl run --local --environment uv.lock -- python -m built")
+        assert built == f"7{value}\n"

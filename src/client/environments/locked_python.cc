@@ -383,11 +383,11 @@ void add_lock_if_incomplete(SubmissionRequest& request, const AcceptsRequirement
       std::async([&] { return probe::is_uv_lock_stale(project->directory, project->lock); });
   const LockComparison comparison =
       compare_as_uv_run(*project, *request.python, project_top(request.source),
-                        std::ranges::count(request.job.spec.command, "--no-editable") == 0);
+                        read_uv_run(request.job.spec.command));
   if (is_stale.get()) warn_of_stale_lock(request, "uv", voice);
   const std::string own = request.python->environment.name;
   if (!comparison.complaint.empty())
-    voice.complain("warning: the job may get other packages than it asks for. " +
+    voice.complain("warning: the job may get other packages than it requests. " +
                    printable(comparison.complaint));
   if (!comparison.missing.empty()) {
     const std::string cause = own + " lacks " + format_package_names(comparison.missing);
@@ -445,6 +445,10 @@ void switch_to_lock(SubmissionRequest& request, const AcceptsRequirement& accept
     voice.say("warning: the job does not get these extras: " +
               printable(in_words(comparison.undecided_extras)) +
               ". To choose, pass --environment " + relative_path(locked.file) + ":NAME");
+  if (!comparison.not_kept.empty())
+    voice.say("warning: the job may lack the dependencies of " +
+              format_package_names(comparison.not_kept) +
+              ". To get them, use 'uv run --all-packages'");
   if (!comparison.unlisted.empty())
     voice.say("warning: the job will lack " + format_package_names(comparison.unlisted) +
               ", which uv.lock does not list. See 'uv add'");

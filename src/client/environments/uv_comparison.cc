@@ -75,7 +75,7 @@ bool only_needs_warning(const UvProject& project, const probe::UvPlan& plan,
 }  // namespace
 
 LockComparison compare_as_uv_run(const UvProject& project, const probe::LocalPython& python,
-                                 const std::string& untrusted, bool is_editable) {
+                                 const std::string& untrusted, const UvRunOptions& run) {
   const Result<InertEnvironment> inert = InertEnvironment::open(python, untrusted);
   const UvPlanner plan_with = [&](std::vector<std::string> options) -> Result<probe::UvPlan> {
     if (!inert.ok()) return inert.error();
@@ -83,15 +83,17 @@ LockComparison compare_as_uv_run(const UvProject& project, const probe::LocalPyt
     std::ranges::copy(project.selection, std::back_inserter(options));
     options.push_back("--python=" +
                       (project.python.empty() ? root + "/bin/python" : project.python));
-    if (!is_editable) options.emplace_back("--no-editable");
+    if (!run.is_editable) options.emplace_back("--no-editable");
     return probe::plan_uv_sync(project.directory, root, options);
   };
   const Result<probe::UvPlan> plan = plan_with({});
   LockComparison result;
   if (!plan.ok()) {
     result = compare_with_lock(project, python);
-    if (plan.error().code == Code::invalid)
-      result.complaint = "uv says: " + plan.error().message;
+    if (plan.error().message.starts_with("error: No interpreter found") && !project.python.empty())
+      result.missing.insert(result.missing.begin(), "Python " + project.python);
+    else if (plan.error().code == Code::invalid)
+      result.complaint = "uv reports an " + plan.error().message;
     else if (project.lock.has_conflicts || !inert.ok())
       result.complaint =
           "gpl cannot fully check " + python.environment.name + ": " + plan.error().message;
@@ -104,7 +106,11 @@ LockComparison compare_as_uv_run(const UvProject& project, const probe::LocalPyt
       result.outdated_builds.push_back(name);
     else
       result.missing.push_back(version.empty() ? name : joined({name, version}, " "));
-  if (result.missing.empty()) return result;
+  if (run.is_exact && !needed.removals.empty() && result.missing.empty())
+    result.complaint = "'uv run --exact' would remove " +
+                       counted(needed.removals.size(), "package") + ", such as " +
+                       *needed.removals.begin();
+  if (result.missing.empty() || run.is_exact) return result;
   result.unlisted = unlisted_packages(project.lock, probe::installed_package_names(python.sites));
   if (needed.replaces_python)
     result.options = compare_with_lock(project, python).options;

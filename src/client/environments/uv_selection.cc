@@ -103,6 +103,8 @@ UvRunOptions read_uv_run(const std::vector<std::string>& command) {
       if (equals != std::string::npos) return command[i].substr(equals + 1);
       return ++i < command.size() ? command[i] : "";
     };
+    if (name == "--no-editable") options.is_editable = false;
+    if (name == "--exact") options.is_exact = true;
     if (has_word("--extra --no-extra --group --no-group --only-group --package", name))
       options.selection.push_back(name + "=" + normalised_package_name(take_value()));
     else if (has_word("--all-extras --all-groups --all-packages --no-dev --no-default-groups",
@@ -153,6 +155,10 @@ LockComparison compare_with_lock(const UvProject& project, const probe::LocalPyt
   const std::set<std::string> required =
       required_by(lock, selected_dependencies(*root, project.directory, selection));
   std::ranges::remove_copy_if(required, std::back_inserter(result.missing), is_installed);
+  for (const probe::LockedPackage& member : lock.packages)
+    if (&member != root && !member.path.empty() && is_installed(member.name) &&
+        !required.contains(member.name) && std::ranges::count(selection, "--all-packages") == 0)
+      result.not_kept.push_back(member.name);
   // uv refuses to combine these with --extra or --group.
   const auto is_exclusive = [](const std::string& each) {
     return each.starts_with("--only-") || each == "--all-extras";
@@ -168,8 +174,11 @@ LockComparison compare_with_lock(const UvProject& project, const probe::LocalPyt
        {std::pair("--extra=", &root->extras), std::pair("--group=", &root->groups)})
     for (const auto& [name, list] : *lists)
       if (const std::set<std::string> added = required_by(lock, list);
-          std::ranges::all_of(added, is_installed) && !std::ranges::includes(required, added))
+          std::ranges::all_of(added, is_installed) && !std::ranges::includes(required, added)) {
         result.options.push_back(option + name);
+        std::erase_if(result.not_kept,
+                      [&](const std::string& each) { return added.contains(each); });
+      }
   return result;
 }
 

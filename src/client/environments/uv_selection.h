@@ -12,6 +12,8 @@ namespace gpl::client {
 struct UvRunOptions {
   std::vector<std::string> selection;  ///< the options that choose packages, as --NAME[=VALUE]
   bool syncs_project = false;          ///< it is a `uv run` that would bring .venv up to date
+  bool is_editable = true;
+  bool is_exact = false;  ///< it would remove the packages that it does not select
 };
 UvRunOptions read_uv_run(const std::vector<std::string>& command);
 
@@ -35,8 +37,8 @@ struct LockComparison {
   std::vector<std::string> options;   ///< select the further extras and groups that are installed
   /// They may conflict, or have packages only for some platforms.
   std::vector<std::string> undecided_extras;
+  std::vector<std::string> not_kept;  ///< a build with `options` omits or changes them
   // Only from compare_as_uv_run:
-  std::vector<std::string> not_kept;         ///< a build with `options` omits or changes them
   std::vector<std::string> outdated_builds;  ///< editable packages that uv would build
   std::string complaint;                     ///< why the comparison is incomplete
 };

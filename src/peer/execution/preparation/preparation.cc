@@ -307,6 +307,11 @@ void Preparation::use_locked(const Fence& attempt, Starting& starting,
   const bool lacks_tool = outcome == Outcome{Exited{127}};
   if (!description.requirement.python)
     return fail(attempt, FailedToStart{0, 125, message}, !lacks_tool);
+  // The submitter's environment is outdated, so it is the last resort.
+  if (lacks_tool && *starting.order.may_decline && !is_gang(description))
+    return fail(attempt,
+                FailedToStart{ENOENT, 127, "uv is not installed on " + deps_.local.identity.name,
+                              false, true});
   starting.fallback_warning = "warning: " + printable(message) + ". The job uses " +
                               description.requirement.python->environment.name;
   *description.requirement.locked = {};
