@@ -46,7 +46,8 @@ submitting it, use *gpl run --explain*.
 
 The line *estimated start* shows when the job, or the next task of an array, starts if
 every job runs until its *--time-limit*, and uses its *--grace* and *--retries*. Jobs that end early
-and new workers bring the start forward. Later submissions, fair share and transfers can delay it.
+or meet a worker's *max_grace*, and new workers, bring the start forward. Later submissions,
+fair share, preempted or lost attempts and transfers can delay it.
 
 There is no estimate for a job that is held or blocked, or that must wait for a job
 without a time limit. Only the first 100 queued jobs are examined, and fewer behind a

@@ -29,6 +29,18 @@ def test_each_queued_job_gets_its_own_estimate(node):
     assert "for the job's next task" in ok(node, "explain", f"{array}.3")
 
 
+def test_an_estimate_does_not_count_a_retry_that_a_waiting_task_has_used(node, run):
+    limited = ("--gpus", "1", "--time-limit", "1h")
+    array = node.submit(*limited, "--array", "1-1", "--retries", "1", "--", "sh", "-c",
+                        f"until [ -e {run.base}/go ]; do sleep 0.05; done; false")
+    eventually(lambda: node.job(array)["state"] == "running")
+    holder = node.submit(*limited, "--priority", "1", "--", "sleep", "600")
+    (run.base / "go").touch()
+    eventually(lambda: node.job(holder)["state"] == "running")
+    first, second = (node.submit(*limited, "--", "true") for _ in range(2))
+    eventually(lambda: node.job(second)["estimated_start_ms"] - node.job(first)["estimated_start_ms"] == 3_600_000)
+
+
 @pytest.mark.parametrize("option", ["--preemptible", "--gpu-idle-limit=1s"])
 def test_a_job_is_stopped_only_once_the_waiter_has_its_data(node, run, option):
     holder = node.submit("--gpus", "1", option, "--", "sleep", "600")

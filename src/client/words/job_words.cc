@@ -382,7 +382,8 @@ std::string format_start(const wire::JobSummary& job, const Explanation& explana
   if (start == nullptr) return "";
   return local_time(start->at) + ", in about " +
          format_short(std::max(start->at, now + seconds(1)) - now) +
-         (job.tasks > 1 ? " for the job's next task" : "") + ", if jobs use their full time limits";
+         (job.tasks > 1 ? " for the job's next task" : "") +
+         ", if jobs use their time limits, grace periods and retries";
 }
 
 std::string job_text(const wire::JobSummary& job, Instant now, const wire::JobResources& resources,

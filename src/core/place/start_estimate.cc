@@ -51,9 +51,7 @@ class Timetable {
       if (const PlacedTasks& placed = *state_.find_placed(id);
           state_.placed_with(placed).front() == id)
         own_ends.insert(latest_end(placed));
-    const std::uint32_t earlier_attempts = std::holds_alternative<Array>(job.description->shape)
-                                               ? 0
-                                               : state_.try_of(job.id, TaskId{0}) - 1;
+    const std::vector<std::uint32_t> earlier_attempts = attempts_of_next_tasks(job);
     std::optional<StartEstimate> first;
     Instant from = std::max(now_, *ready);
     const std::uint64_t free_slots = state_.placings_left(job.id);
@@ -71,7 +69,8 @@ class Timetable {
       }
       from = start->at;
       own_ends.insert(end_after(job, from));
-      plan_retry(job, earlier_attempts, end_after(job, from));
+      plan_retry(job, task < earlier_attempts.size() ? earlier_attempts[task] : 0,
+                 end_after(job, from));
       if (!first) first = std::move(start);
     }
     return first;
@@ -118,6 +117,17 @@ class Timetable {
         end_after(*state_.find_job(placed.job), placed.begun ? placed.begun->at : now_);
     // A job that has outlived its limit is using the default grace period.
     return std::max(now_ + seconds(1), end < now_ ? end + KeepingTimes().grace : end);
+  }
+
+  /// The number of earlier attempts of each task that starts next. Retried tasks come first.
+  std::vector<std::uint32_t> attempts_of_next_tasks(const JobRecord& job) const {
+    constexpr std::size_t max_tasks = 256;
+    std::vector<std::uint32_t> counts;
+    if (job.description->retries == 0) return counts;
+    for (const TaskRange& range : state_.ready(job.id, now_ + longest_pause, max_tasks))
+      for (TaskId task = range.first; task <= range.last && counts.size() < max_tasks; ++task.value)
+        counts.push_back(state_.try_of(job.id, task) - 1);
+    return counts;
   }
 
   /// Notes the next attempt, if one follows an attempt that times out at `end`.
