@@ -17,7 +17,7 @@ find_uv() {
   gpl_uv=$(
     set -f; IFS=:; gpl_path=
     for each in $PATH; do case $each in */python/uv) ;; *) gpl_path=$gpl_path$each: ;; esac; done
-    PATH=$gpl_path$HOME/.local/bin
+    PATH=$gpl_path$HOME/.local/bin:$HOME/.pixi/bin:$HOME/.cargo/bin
     command -v "${GPL_UV:-uv}" || command -v uv
   )
 }
@@ -42,9 +42,12 @@ check_environment() (
   gpl_remedy="Run 'uv sync$1' before you submit, or start the job's command with 'uv run$1'"
   unset UV_FROZEN UV_LOCKED
   export UV_PROJECT_ENVIRONMENT="$VIRTUAL_ENV" UV_PYTHON="$VIRTUAL_ENV/bin/python" UV_OFFLINE=1
-  find_uv && gpl_plan=$("$gpl_uv" sync --frozen --dry-run --inexact --color=never $1 2>&1) || {
+  plan() { gpl_plan=$("$gpl_uv" sync --frozen --dry-run --inexact --color=never "$@" 2>&1); }
+  # The job may lack the sources of a local package.
+  find_uv && { plan $1 || plan --no-install-local $1; } || {
     gpl_error=$(printf '%s\n' "${gpl_plan-}" | grep '^error: ') || gpl_error="$GPL_PEER has no usable uv"
-    warn "cannot check that the job has the packages of 'uv run$1' ($gpl_error). $gpl_remedy"
+    warn "cannot check that the job has the packages of 'uv run$1' ($gpl_error)." \
+      "If you ran 'uv sync$1' before submitting, pass --no-sync to 'uv run'"
     exit
   }
   # The job's copy of a local package has another path, so only its name or its wheel's counts.
@@ -55,8 +58,11 @@ check_environment() (
     $1 == "+" && !(/file:\/\// && installed[key]) && ++count <= 3 { printf "%s%s", (count > 1 ? ", " : ""), $2 }
     END { if (count > 3) printf " and %d more", count - 3 }')
   [ -z "$gpl_lacks" ] || warn "the job lacks $gpl_lacks, which 'uv run$1' would install. $gpl_remedy"
-  [ -n "$gpl_frozen" ] || ! "$gpl_uv" lock --check --no-build 2>&1 | grep -q 'needs to be updated' ||
-    warn "uv.lock seems not to match the project's dependencies, so the job gets the old versions. Run 'uv lock'"
+  [ -n "$gpl_frozen" ] || case $("$gpl_uv" lock --check --no-build 2>&1) in
+    *'existing lockfile'*) ;; # The job lacks the settings with which it was resolved.
+    *'needs to be updated'*)
+      warn "uv.lock seems not to match the project's dependencies, so the job gets the old versions. Run 'uv lock'" ;;
+  esac
 ) </dev/null
 
 # Returns 1 if uv must add to the job's environment, and 2 if it must choose another one.
@@ -67,9 +73,10 @@ run_directly() {
     case $1 in
       --) shift; break ;;
       -m | --module) gpl_python='python -m' ;;
-      --no-sync) gpl_no_sync=1 ;;
+      --no-sync) gpl_no_sync=1; unset _GPL_UV_CHECKED ;;
+      --active) unset _GPL_UV_CHECKED ;;
       --frozen) gpl_frozen=1 ;;
-      --locked | --offline | --active | --exact | --inexact | --no-editable) ;;
+      --locked | --offline | --exact | --inexact | --no-editable) ;;
       -q | --quiet | -n | --no-cache | --no-progress | --dev) ;;
       --no-dev | --no-default-groups | --all-* | --extra=* | --no-extra=* | --group=* | --no-group=* | \
         --only-group=* | --package=*) gpl_selection="$gpl_selection $1" ;;

@@ -210,13 +210,20 @@ def test_uv_run_in_a_script_or_a_grid_names_the_difference(laptop):
     for options in ("", "--extra cpu", "--no-sync --extra cuda"):
         assert shell(laptop, f"gpl run -- sh job {options} 2>&1") == "1\n1\n"
     for command in ("-- sh job --extra cuda", "--environment uv.lock:cpu -- sh job --extra=cuda",
-                    "--grid x=cpu,cuda -- uv run --extra {x} -m kernels"):
+                    "--grid x=cpu,cuda -- uv run --extra {x} -m kernels", "-- uv run --active --extra cuda true"):
         assert shell(laptop, f"gpl run {command} 2>&1").count("lacks kernels==2, which") == 1
     assert "`typo`" in shell(laptop, "gpl run -- sh job --extra typo 2>&1")
     assert "such as kernels" in shell(laptop, "gpl run -- uv run --exact true 2>&1")
     assert shell(laptop, "gpl run --env UV_ENV_FILE=settings -- uv run printenv A") == "1\n"
     assert "Run 'uv lock'" in shell(laptop, "sed -i s/other-1/other-2/ pyproject.toml && gpl run -- sh job 2>&1")
     assert "lacks other" in shell(laptop, "uv lock && gpl run -- sh job 2>&1")
+
+
+def test_uv_run_in_a_script_is_silent_without_the_submitters_wheels_or_settings(laptop):
+    write_uv_project(laptop, 'dependencies = ["other"]', 'sources.other.path = "wheels/other-1-py3-none-any.whl"')
+    shell(laptop, "UV_RESOLUTION=lowest uv sync")
+    for ignored in ("", "wheels"):
+        assert shell(laptop, f"echo {ignored} > .gplignore; gpl run --quiet -- env uv run -m other 2>&1") == "1\n"
 
 
 def test_the_projects_backend_decides_how_it_is_installed(laptop):
