@@ -22,6 +22,8 @@ struct PackageFile {
   std::string_view text;
 };
 
+// These literals have a known length. Counting the bytes would exceed the step limit of clang.
+using namespace std::string_view_literals;
 constexpr PackageFile package_files[] = {
 #include "package_files.inc"
 };
