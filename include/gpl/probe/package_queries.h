@@ -12,8 +12,14 @@
 /// the project or its environment. Each blocks for at most 10 seconds.
 namespace gpl::probe {
 
-/// Whether the project in `directory` needs a new uv.lock.
-bool is_uv_lock_stale(const std::string& directory, const LockFile& lock);
+enum class LockState {
+  current,
+  stale,
+  needs_build,  ///< only the project's build backend could decide
+  unchecked,    ///< uv is missing, or has failed
+};
+/// Asks whether the project in `directory` needs a new uv.lock.
+LockState check_uv_lock(const std::string& directory, const LockFile& lock);
 
 /// What `uv sync` would change. Packages have their normalised names.
 struct UvPlan {

@@ -277,8 +277,13 @@ std::optional<UvProject> read_uv_project(const SubmissionRequest& request) {
 }
 
 void warn_of_stale_lock(const SubmissionRequest& request, const std::string& tool,
-                        const Voice& voice) {
-  if (std::ranges::count(request.job.spec.command, "--frozen") == 0)
+                        probe::LockState state, const Voice& voice) {
+  if (std::ranges::count(request.job.spec.command, "--frozen") > 0) return;
+  if (state == probe::LockState::needs_build)
+    voice.complain(
+        "warning: cannot check uv.lock without running the project's build backend, so the job may "
+        "get old versions. Run 'uv lock', or use 'uv run --frozen'");
+  else if (state == probe::LockState::stale)
     voice.complain("warning: " + tool +
                    ".lock seems not to match the project's dependencies, so the job gets the old "
                    "versions. Run '" +
@@ -357,15 +362,16 @@ void warn_of_stale_project(const SubmissionRequest& request, const Voice& voice)
                                        ::access((pixi->root + "/bin/python3").c_str(), F_OK) != 0)))
       return;
     const probe::PixiState state = probe::ask_pixi(pixi->root);
-    if (state.is_lock_stale) warn_of_stale_lock(request, "pixi", voice);
+    if (state.is_lock_stale) warn_of_stale_lock(request, "pixi", probe::LockState::stale, voice);
     if (named == nullptr && !state.pending.empty())
       voice.complain("warning: the pixi environment lacks " + format_package_names(state.pending) +
                      " from pixi.lock. Run 'pixi install', or pass --environment pixi.lock");
   } else if (named != nullptr) {
-    if (const auto recipe = attempt::read_recipe(request.source, *named);
-        recipe.ok() &&
-        probe::is_uv_lock_stale(request.source + "/" + project_prefix(*named), recipe.value().lock))
-      warn_of_stale_lock(request, "uv", voice);
+    if (const auto recipe = attempt::read_recipe(request.source, *named); recipe.ok())
+      warn_of_stale_lock(
+          request, "uv",
+          probe::check_uv_lock(request.source + "/" + project_prefix(*named), recipe.value().lock),
+          voice);
   }
 }
 
@@ -379,12 +385,12 @@ void add_lock_if_incomplete(SubmissionRequest& request, const AcceptsRequirement
   const std::optional<UvProject> project = read_uv_project(request);
   if (!project) return;
   // Both queries spend most of their time reading the lock file.
-  auto is_stale =
-      std::async([&] { return probe::is_uv_lock_stale(project->directory, project->lock); });
+  auto lock_state =
+      std::async([&] { return probe::check_uv_lock(project->directory, project->lock); });
   const LockComparison comparison =
       compare_as_uv_run(*project, *request.python, project_top(request.source),
                         read_uv_run(request.job.spec.command));
-  if (is_stale.get()) warn_of_stale_lock(request, "uv", voice);
+  warn_of_stale_lock(request, "uv", lock_state.get(), voice);
   const std::string own = request.python->environment.name;
   if (!comparison.complaint.empty())
     voice.complain("warning: the job may get other packages than it requests. " +

@@ -1,11 +1,13 @@
 #include "gpl/probe/package_queries.h"
 #include <algorithm>
+#include <filesystem>
 #include <nlohmann/json.hpp>
 #include "gpl/core/command_line.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/requirement.h"
 #include "gpl/core/text.h"
 #include "gpl/probe/machine.h"
+#include "gpl/probe/toml_table.h"
 #include "probe/devices/probe_process.h"
 #include "probe/devices/system_root.h"
 
@@ -22,17 +24,24 @@ std::string without_environments(std::string_view path) {
 }
 
 ProbeAnswer query_tool(std::vector<std::string> words, const std::string& directory,
-                       const std::string& setting = "NO_COLOR=1") {
+                       std::vector<std::string> settings = {"NO_COLOR=1"}) {
+  // uv takes a version that it cannot parse for a path, and starts the interpreter there.
+  for (constexpr std::string_view option = "--python="; const std::string& word : words)
+    if (word.starts_with(option) && word[option.size()] != '/' &&
+        SystemRoot().exists(directory + "/" + word.substr(option.size())))
+      return {};
   posix::Command command{std::move(words), own_environment(), directory};
   if (const posix::Program tool = posix::find_program(command); tool.failure.errno_value == 0)
     command.argv.front() = tool.path;
   const std::string path =
       without_environments(posix::value_in(command.environment, "PATH").value_or(""));
   std::erase_if(command.environment, [](std::string_view entry) {
-    return has_word("UV_PROJECT_ENVIRONMENT UV_FROZEN UV_LOCKED PIXI_FROZEN VIRTUAL_ENV PATH",
-                    entry.substr(0, entry.find('=')));
+    return has_word(
+        "UV_PROJECT_ENVIRONMENT UV_FROZEN UV_LOCKED PIXI_FROZEN VIRTUAL_ENV PATH PYTHONHASHSEED",
+        entry.substr(0, entry.find('=')));
   });
-  command.environment.insert(command.environment.end(), {setting, "PATH=" + path});
+  settings.push_back("PATH=" + path);
+  command.environment.insert(command.environment.end(), settings.begin(), settings.end());
   return run_probes({{command}}).front();
 }
 
@@ -41,19 +50,49 @@ bool lists_package(const LocalPython& python, const std::string& package) {
   return std::ranges::count(split(python.package_list, '\n'), package) > 0;
 }
 
+/// Whether uv's settings give builds a variable that decides if or how their interpreter starts.
+bool controls_build_interpreter(std::filesystem::path directory) {
+  const auto has_such_variable = [](const std::string& path, std::vector<std::string> keys) {
+    keys.emplace_back("extra-build-variables");
+    const Result<std::string> text = read_toml_file(path);
+    if (!text.ok()) return text.error().code == Code::too_large;
+    const auto file = TomlTable::parse(text.value(), path);
+    if (!file.ok()) return true;
+    const auto packages = file.value().subtable(keys);
+    for (const std::string& package : packages ? packages->keys() : std::vector<std::string>())
+      if (const auto variables = packages->subtable({package}))
+        for (const std::string& name : variables->keys())
+          if (name.starts_with("PYTHON") || name.starts_with("LD_") || name.starts_with("DYLD_") ||
+              name.find('=') != name.npos)
+            return true;
+    return false;
+  };
+  for (directory = directory.lexically_normal();; directory = directory.parent_path()) {
+    if (has_such_variable(directory / "uv.toml", {}) ||
+        has_such_variable(directory / "pyproject.toml", {"tool", "uv"}))
+      return true;
+    if (!directory.has_relative_path()) return false;
+  }
+}
+
 }  // namespace
 
-bool is_uv_lock_stale(const std::string& directory, const LockFile& lock) {
+LockState check_uv_lock(const std::string& directory, const LockFile& lock) {
   // uv starts an interpreter, which the project must not choose.
   if (!SpecifierSet::parse(lock.python).ok() || lock.python.empty() ||
       lock.python.find('/') != std::string::npos)
-    return false;
-  const std::string said =
+    return LockState::unchecked;
+  if (controls_build_interpreter(directory)) return LockState::needs_build;
+  // Despite --no-build, uv runs the backend of an editable package whose metadata is dynamic. An
+  // invalid seed stops that interpreter at once. uv's own queries of Python ignore the variable.
+  const ProbeAnswer answer =
       query_tool({"uv", "lock", "--check", "--offline", "--no-build", "--python=" + lock.python},
-                 directory, "UV_PROJECT_ENVIRONMENT=/dev/fd/none")
-          .err;
-  return said.find("needs to be updated") != said.npos ||
-         said.find("No solution found") != said.npos;
+                 directory, {"UV_PROJECT_ENVIRONMENT=/dev/fd/none", "PYTHONHASHSEED=none"});
+  const auto says = [&](const char* text) { return answer.err.find(text) != std::string::npos; };
+  if (says("needs to be updated") || says("No solution found")) return LockState::stale;
+  if (says("PYTHONHASHSEED")) return LockState::needs_build;
+  return answer.ending == ProbeAnswer::Ending::exited && answer.number == 0 ? LockState::current
+                                                                            : LockState::unchecked;
 }
 
 Result<UvPlan> parse_uv_plan(std::string_view text) {
@@ -85,7 +124,7 @@ Result<UvPlan> plan_uv_sync(const std::string& directory, const std::string& roo
       "uv", "sync", "--frozen", "--dry-run", "--offline", "--no-python-downloads", "--color=never"};
   words.insert(words.end(), options.begin(), options.end());
   const ProbeAnswer answer =
-      query_tool(std::move(words), directory, "UV_PROJECT_ENVIRONMENT=" + root);
+      query_tool(std::move(words), directory, {"UV_PROJECT_ENVIRONMENT=" + root});
   Result<UvPlan> plan = parse_uv_plan(answer.err);
   if (plan.ok() && (answer.ending != ProbeAnswer::Ending::exited || answer.number != 0))
     return Error{Code::unsupported, "uv did not finish"};
