@@ -35,7 +35,12 @@ check_environment() (
   set -f
   gpl_top=$PWD
   until [ -e "$gpl_top/uv.lock" ]; do
-    case $gpl_top in */*) gpl_top=${gpl_top%/*} ;; *) exit ;; esac
+    case $gpl_top in
+      */*) gpl_top=${gpl_top%/*} ;;
+      *) [ -z "$1" ] || warn "cannot check that the job has the packages of 'uv run$1' without uv.lock." \
+           "If git ignores it, pass --stage uv.lock"
+         exit ;;
+    esac
   done
   gpl_mark=${TMPDIR:-/tmp}/.gpl-uv-$(printf %s "$GPL_JOB_ID $gpl_top $1" | cksum | tr ' ' -)
   mkdir "$gpl_mark" 2>/dev/null || [ ! -e "$gpl_mark" ] || exit
@@ -68,13 +73,15 @@ check_environment() (
 # Returns 1 if uv must add to the job's environment, and 2 if it must choose another one.
 run_directly() {
   gpl_python= gpl_adds= gpl_selection= gpl_frozen=${UV_FROZEN-} gpl_no_sync=${UV_NO_SYNC-}
+  # uv rejects a repeated option.
+  gpl_add_active=--active gpl_add_no_sync=--no-sync
   while [ $# -gt 0 ]; do
     gpl_cause="'uv run ${1%%=*}'"
     case $1 in
       --) shift; break ;;
       -m | --module) gpl_python='python -m' ;;
-      --no-sync) gpl_no_sync=1; unset _GPL_UV_CHECKED ;;
-      --active) unset _GPL_UV_CHECKED ;;
+      --no-sync) gpl_no_sync=1 gpl_add_no_sync=; unset _GPL_UV_CHECKED ;;
+      --active) gpl_add_active=; unset _GPL_UV_CHECKED ;;
       --frozen) gpl_frozen=1 ;;
       --locked | --offline | --exact | --inexact | --no-editable) ;;
       -q | --quiet | -n | --no-cache | --no-progress | --dev) ;;
@@ -86,7 +93,12 @@ run_directly() {
         shift ;;
       -w | --with | --with-editable | --with-requirements | --env-file) gpl_adds=$gpl_cause; [ $# = 1 ] || shift ;;
       --with* | --env-file*) gpl_adds=$gpl_cause ;;
-      -*) [ -n "$gpl_adds" ] || return 2; break ;;
+      -*)
+        [ -n "$gpl_adds" ] || return 2
+        [ -n "$gpl_no_sync" ] || warn "because of $gpl_cause, gpl cannot check that the job has the project's packages." \
+          "Run 'uv sync' before you submit, and pass --no-sync before that option"
+        gpl_no_sync=1
+        break ;;
       *) break ;;
     esac
     shift
@@ -107,8 +119,10 @@ run_directly() {
   [ -n "$gpl_no_sync" ] || [ "${_GPL_UV_CHECKED-none}" = "$gpl_selection" ] || check_environment "$gpl_selection"
   [ -z "$gpl_adds" ] || { gpl_cause=$gpl_adds; return 1; }
   if [ -n "${UV_ENV_FILE-}" ]; then
-    ! find_uv || return 1
-    warn "UV_ENV_FILE is ignored, because $GPL_PEER has no uv. Pass --env-file to gpl"
+    gpl_cause=
+    for gpl_file in $UV_ENV_FILE; do [ -e "$gpl_file" ] || gpl_cause="the job has no $gpl_file"; done
+    [ -n "$gpl_cause" ] || ! find_uv || return 1
+    warn "UV_ENV_FILE is ignored, because ${gpl_cause:-$GPL_PEER has no uv}. Pass --env-file to gpl"
   fi
   case :$PATH: in *:"$VIRTUAL_ENV/bin":*) ;; *) PATH=$VIRTUAL_ENV/bin:$PATH ;; esac
   [ -n "$gpl_python" ] || command -v -- "$1" >/dev/null || { printf 'gpl: %s: command not found\n' "$1" >&2; exit 127; }
@@ -121,7 +135,7 @@ gpl_cause="'uv ${1-}'"
 [ ! -e .venv/pyvenv.cfg ] || [ .venv -ef "${VIRTUAL_ENV-}" ] || real_uv "$@"
 shift
 run_directly "$@"
-[ $? = 2 ] || real_uv run --active --no-sync "$@"
+[ $? = 2 ] || real_uv run $gpl_add_active $gpl_add_no_sync "$@"
 real_uv run "$@"
 )sh";
 
