@@ -15,6 +15,7 @@
 #include "gpl/attempt/environment_recipe.h"
 #include "gpl/attempt/job_cache.h"
 #include "gpl/config/job_environment.h"
+#include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/file_system.h"
@@ -171,6 +172,23 @@ std::string build_settings_in(std::vector<std::string> variables) {
   return joined(variables, "\n");
 }
 
+/// Returns a text that changes when a GPU compiler is installed or replaced.
+std::string gpu_compiler_stamps(const std::vector<std::string>& variables) {
+  std::string path(posix::value_in(variables, "PATH").value_or(""));
+  for (const char* name : {"CUDA_HOME", "CUDA_PATH", "ROCM_HOME", "ROCM_PATH"})
+    if (const auto root = posix::value_in(variables, name))
+      path.insert(0, std::string(*root) + "/bin:");
+  std::string stamps;
+  for (const char* name : {"nvcc", "hipcc"}) {
+    const posix::Program compiler =
+        posix::find_program({{name}, {"PATH=" + path + ":/usr/local/cuda/bin:/opt/rocm/bin"}, "/"});
+    if (struct stat file{};
+        compiler.failure.errno_value == 0 && ::stat(compiler.path.c_str(), &file) == 0)
+      stamps += name + std::to_string(file.st_size) + " " + std::to_string(posix::mtime_ns(file));
+  }
+  return stamps;
+}
+
 /// The tools reuse a wheel that they have compiled, whatever the settings and cards were. This
 /// therefore runs them with a cache for those, and leaves in `tool` the command that worked.
 Status install_packages(posix::Command& tool, const std::string& cache_directory,
@@ -179,7 +197,8 @@ Status install_packages(posix::Command& tool, const std::string& cache_directory
   const std::string name =
       tool.argv.front() == "uv" ? "UV_CACHE_DIR" : "PIXI_CACHE_PYPI_WHEELS_DIR";
   const bool holds_card = !posix::value_in(variables, "GPL_GPUS").value_or("").empty();
-  const std::string settings = build_settings_in(variables) + (holds_card ? "with a card" : "");
+  const std::string settings = build_settings_in(variables) + gpu_compiler_stamps(variables) +
+                               (holds_card ? "with a card" : "");
   if (settings.empty() || !lock.builds(probe::LockedPackage::Source::archive) ||
       posix::value_in(variables, name) || posix::value_in(variables, "UV_OFFLINE") ||
       std::ranges::count(tool.argv, "--no-cache") > 0)
@@ -191,8 +210,8 @@ Status install_packages(posix::Command& tool, const std::string& cache_directory
   const auto says = [&](const char* text) {
     return ran.error().message.find(text) != std::string::npos;
   };
-  if (ran.ok() ||
-      (!says("Failed to fetch") && !says("error sending request") && !says("Network connectivity")))
+  if (ran.ok() || (!says("Failed to fetch") && !says("error sending request") &&
+                   !says("Network connectivity") && !says("Git operation failed")))
     return ran;
   variables.pop_back();
   (void)posix::write_all(STDERR_FILENO,
@@ -205,7 +224,10 @@ Status install_packages(posix::Command& tool, const std::string& cache_directory
 
 LockedEnvironment with_own_toolchain(LockedEnvironment locked) {
   constexpr std::size_t half = locked_key_digits / 2;
-  if (const std::string settings = build_settings_in(probe::own_environment()); !settings.empty())
+  const std::vector<std::string> variables = probe::own_environment();
+  if (const std::string settings = build_settings_in(variables) +
+                                   (*locked.compiles_for_gpu ? gpu_compiler_stamps(variables) : "");
+      !settings.empty())
     locked.key = locked.key.substr(0, half) +
                  artifact::digest_of(locked.key + settings).hex().substr(0, half);
   return locked;

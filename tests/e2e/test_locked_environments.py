@@ -161,6 +161,9 @@ def test_the_compiler_settings_that_a_build_inherits_are_part_of_its_key(gpl):
             lab1.work_on()
             for where in (["--local"], ["--on=lab1", "--gpus=1"]):
                 assert toolkit in succeeds(laptop, "run", *where, *LOCKED, "--", *SHOW_BUILD).stdout
+        write_files(lab1.bin, {"nvcc": "#!/bin/sh"}, 0o755)
+        succeeds(laptop, "run", "--on=lab1", "--gpus=1", *LOCKED, "--", *SHOW_BUILD)
+        assert len(builds(laptop)) == 3
 
 
 def test_a_machine_without_a_network_builds_from_the_usual_cache(laptop, tmp_path):

@@ -154,6 +154,43 @@ def test_the_queries_run_no_code_of_the_environment(laptop):
     assert not marker.exists()
 
 
+@pytest.mark.parametrize("settings", ["", 'extra-build-variables.p.PYTHONHASHSEED = "0"'])
+def test_the_check_of_the_lock_file_starts_no_build_backend(laptop, settings):
+    marker = laptop.work / "ran"
+    write_uv_project(laptop, """dynamic = ["dependencies"]
+        [build-system]
+        requires = []
+        build-backend = "backend"
+        backend-path = ["."]""", settings)
+    write_files(laptop.work, {"src/lib.rs": "1", "backend.py": f"open('{marker}', 'w')\n{BACKEND}"})
+    shell(laptop, "uv sync")
+    marker.unlink()
+    assert ("cannot check" in shell(laptop, "gpl run -- uv run true 2>&1")) == bool(settings)
+    assert "cannot check uv.lock" in shell(laptop, "UV_NO_CACHE=1 gpl run -- uv run true 2>&1")
+    assert not marker.exists()
+
+
+def test_the_queries_start_no_interpreter_that_is_named_like_a_version(laptop):
+    marker = laptop.work / "ran"
+    write_uv_project(laptop, 'dependencies = ["kernels==1"]')
+    shell(laptop, "uv sync && sed -i 's/>=3.8/>=3.99999/' uv.lock")
+    for name in (".", ">=3.99999"):
+        write_files(laptop.work / name, {"bin/python": f"#!/bin/sh\nmkdir {marker}"}, 0o755)
+    assert shell(laptop, "echo . > .python-version && gpl run -- uv run -m kernels") == "1\n"
+    assert not marker.exists()
+
+
+def test_uv_run_takes_its_own_options_beside_an_env_file(laptop):
+    write_uv_project(laptop, 'optional-dependencies.cuda = ["kernels"]')
+    write_files(laptop.work, {"settings": "A=1"})
+    shell(laptop, "uv sync")
+    for option in ("--no-sync", "--active"):
+        assert shell(laptop, f"gpl run --env UV_ENV_FILE=settings -- uv run {option} printenv A") == "1\n"
+    assert "the job has no other" in shell(laptop, "gpl run --env UV_ENV_FILE=other -- uv run true 2>&1")
+    assert "cannot check" in shell(laptop, "gpl run -- uv run --env-file settings --native-tls --extra cuda true 2>&1")
+    assert "without uv.lock" in shell(laptop, "echo uv.lock > .gplignore; gpl run -- env uv run --extra cuda true 2>&1")
+
+
 def test_a_changed_pin_keeps_the_installed_one_of_two_conflicting_extras(laptop):
     def write(other, cuda):
         write_uv_project(laptop, f"""dependencies = ["other=={other}"]
@@ -302,3 +339,14 @@ def test_a_changed_setting_of_the_machine_compiles_a_package_again(laptop, tmp_p
     for value in "01":
         built = shell(laptop, f"FORCE_CUDA={value} gpl run --local --environment uv.lock -- python -m built")
         assert built == f"7{value}\n"
+
+
+def test_a_build_without_its_git_remote_uses_the_usual_cache(laptop, tmp_path):
+    write_files(tmp_path / "q", {
+        "backend.py": BACKEND.replace("p-1", "q-1").replace("Name: p", "Name: q").replace("_editable", "_wheel"),
+        "src/lib.rs": "7", "pyproject.toml": '[project]\nname = "q"\nversion = "1"\n[build-system]\nrequires = []\n'
+                                             'build-backend = "backend"\nbackend-path = ["."]'})
+    write_uv_project(laptop, f'dependencies = ["q @ git+file://{tmp_path}/q"]')
+    shell(laptop, f"(cd {tmp_path}/q && git init -q && git add . && git -c user.name=a -c user.email=a@b commit -qm a)")
+    shell(laptop, f"uv sync && mv {tmp_path}/q {tmp_path}/gone")
+    assert shell(laptop, "CC=gcc gpl run --local --environment uv.lock -- python -m built") == "7\n"

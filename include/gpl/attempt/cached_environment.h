@@ -8,7 +8,8 @@
 
 namespace gpl::attempt {
 
-/// Adds this process's compiler settings, which its builds inherit, to the key.
+/// Adds this process's compiler settings, which its builds inherit, to the key. For a GPU job it
+/// adds the GPU compilers too, and waits for the disk.
 LockedEnvironment with_own_toolchain(LockedEnvironment locked);
 
 /// The place of a locked environment in its owner's JobCache. The caller holds the cache's lock.

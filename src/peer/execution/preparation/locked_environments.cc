@@ -10,12 +10,12 @@ namespace gpl::peer {
 
 void LockedEnvironments::find(const JobRecord& job, const std::optional<Isolation>& isolation,
                               Callback callback) {
-  const LockedEnvironment& asked = **job.description->requirement.locked;
   lookups_.ask(
       [state_directory = local_.state_folder,
        owner = attempt::cache_key(job.submitter, isolation ? &*isolation : nullptr),
-       locked = *asked.compiles_for_gpu ? attempt::with_own_toolchain(asked)
-                                        : asked]() -> Result<Found> {
+       asked = **job.description->requirement.locked]() -> Result<Found> {
+        const LockedEnvironment locked =
+            *asked.compiles_for_gpu ? attempt::with_own_toolchain(asked) : asked;
         const auto cache = attempt::JobCache::open_locked(
             state_directory, owner, attempt::CachedEnvironment::name_of(locked));
         if (!cache.ok()) return cache.error();
