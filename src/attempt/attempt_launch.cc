@@ -651,6 +651,9 @@ std::vector<std::string> job_environment(const EnvironmentSource& source) {
     variables.try_emplace("OMPI_MCA_hwloc_base_binding_policy", "none");
     if (!variables.contains("PRTE_MCA_bindto"))  // the newer name of this setting
       variables.try_emplace("PRTE_MCA_hwloc_default_binding_policy", "none");
+    if (const auto own = variables.lower_bound("I_MPI_PIN");
+        own == variables.end() || !own->first.starts_with("I_MPI_PIN"))
+      variables["I_MPI_PIN"] = "0";
   }
   if (!source.import_hook.empty()) {
     std::string& path = variables["PYTHONPATH"];

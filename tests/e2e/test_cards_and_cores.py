@@ -28,6 +28,8 @@ def test_open_mpi_binds_ranks_only_in_a_job_that_has_all_cpus(run):
         peer.start()
         assert ok(run, "run", *show) == "none none"
         assert ok(run, "run", "--cpus", "2", *show) == ""
+        for setting, pin in (("OTHER=1", "0"), ("I_MPI_PIN_DOMAIN=omp", "")):
+            assert ok(run, "run", "--env", setting, "--", "sh", "-c", "echo $I_MPI_PIN") == pin
         assert ok(run, "run", "--env", f"{name}=core", "--env", "PRTE_MCA_bindto=core", *show) == "core"
     finally:
         peer.end()
