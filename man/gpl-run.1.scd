@@ -901,7 +901,7 @@ count too, such as *CC*, *CFLAGS*, *CMAKE_ARGS*, *CUDA_HOME*, *FORCE_CUDA* and *
 The tool then does not reuse the wheels that it compiled with other settings. An environment that no job uses can be evicted, and is built again.
 
 A build gets the worker's compiler settings, and its proxies unless they contain a login. If a GPU job has a
-package without a wheel, a change of those settings causes a new build too. So does a change of the shell's
+package without a wheel, a change of those settings, or of nvcc or hipcc, causes a new build too. So does a change of the shell's
 settings for a local run. The tool gets a separate cache for the machine's settings, unless *UV_OFFLINE* or its own
 variable for the cache is set. If it then cannot download the packages, the build warns and uses the usual cache.
 
@@ -928,6 +928,10 @@ two cases:
   packages that _uv.lock_ does not list, or if uv would only build an editable package again.
   A machine without uv passes the job on to another if it can, except with *--nodes*.
 
+*gpl* warns if the lock file does not match the project's dependencies, unless _COMMAND_ has *--frozen*.
+That check never starts a build backend. If uv would need one, for dynamic metadata that is not in its
+cache, the warning says that the file was not checked.
+
 If your machine has no uv with *--dry-run*, or the interpreter of _.venv_ is a file inside the project, *gpl* reads
 _uv.lock_ itself. It then does not compare conflicting extras, editable packages or those for some platforms.
 
@@ -937,15 +941,21 @@ The worker activates a conda or pixi environment before the job starts. It sets 
 variables (*conda env config vars*), and runs the scripts in *etc/conda/activate.d*, in bash
 and outside the job's directory. The worker's *pixi shell-hook* then activates a pixi workspace in
 the job's copy. Without pixi, with *--no-stage* and for functions, gpl runs the *activation* tables
-as the submitting machine read them, and their scripts do not know their own paths. *--env* overrides the result, and activation cannot
+as the submitting machine read them. In the last two cases, scripts do not know their own paths, and
+gpl warns if one uses BASH_SOURCE. *--env* overrides the result, and activation cannot
 change which GPUs the job sees.
 
 An environment without Python is uploaded too, unless *pixi run* would update it first,
 and follows the job's Python on PATH. gpl takes the
 one that *--environment* names, that of *pixi run*, *CONDA_PREFIX*, or the default one of the pixi
-workspace. If *--environment* names a Python environment or is *none*, there is no other. On a
+workspace. If *--environment* names a conda environment or is *none*, there is no other. On a
 machine with another platform, an older C library or too little disk space, the job runs without it and
 gets a warning. So it does if the upload is refused, or needs *--trust-project*.
+
+A job whose Python is a virtual environment or comes from _uv.lock_ may also have an active conda
+environment with Python. That one is uploaded in the same way if *--needs* names one of its programs,
+or if a virtual environment lacks _COMMAND_ and it has it. Otherwise gpl says that it is not sent.
+conda's base environment is never sent like this.
 
 In a transferred environment, the worker replaces the original path wherever the installer
 wrote it, in text and binary files. It misses a path that was written through a symbolic
@@ -1378,6 +1388,9 @@ OMPI_MCA_hwloc_base_binding_policy, PRTE_MCA_hwloc_default_binding_policy
 	would bind the ranks of all jobs to the same cores. The binding options of *mpirun*
 	take precedence. If it calls the second variable deprecated, pass
 	*--env PRTE_MCA_bindto=none*. To divide OMP_NUM_THREADS among the ranks, use *--nodes 1*.
+
+I_MPI_PIN
+	Set to 0 in the same case, for Intel MPI, unless the job has a variable that starts with that name.
 
 NCCL\_\*, RCCL\_\*, CUDA_MPS_PIPE_DIRECTORY, HSA_OVERRIDE_GFX_VERSION and other driver settings
 	The worker's values, or yours in a local run.

@@ -1,5 +1,6 @@
 """Programs that only some workers have, and conda environments without Python."""
 import json
+import os
 import struct
 import subprocess
 
@@ -128,6 +129,22 @@ def test_an_environment_without_python_is_sent_behind_the_jobs_python(laptop):
         assert succeeds(laptop, "run", *where, "--environment", root, "--", "uname").stdout.startswith("sent")
 
 
+def test_a_conda_environment_behind_a_virtual_one_is_sent_for_its_programs(laptop):
+    root = laptop.env["CONDA_PREFIX"] = make_tools(laptop.home / "both")
+    os.symlink("/usr/bin/python3", f"{root}/bin/python")
+    Venv(laptop.work / ".venv").install("thing", "1")
+    laptop.env["VIRTUAL_ENV"] = str(laptop.work / ".venv")
+    laptop.env["PATH"] = f"{laptop.work}/.venv/bin:{root}/bin:{laptop.env['PATH']}"
+    script = ["--", "sh", "-c", "python -c 'import thing' && uname"]
+    done = succeeds(laptop, "run", *script)
+    assert done.stdout == "Linux\n" and "environment both is not sent" in done.stderr
+    for words in (["--", "uname"], ["--needs", "uname", *script]):
+        done = succeeds(laptop, "run", *words)
+        assert done.stdout == "sent active\n" and "not sent" not in done.stderr
+    job = succeeds(laptop, "rerun", "last").stdout.strip()
+    assert succeeds(laptop, "attach", job).stdout == "sent active\n"
+
+
 def test_a_job_runs_without_an_environment_that_no_worker_can_run(laptop):
     laptop.env["CONDA_PREFIX"] = make_tools(laptop.home / "new", "2.99")
     done = succeeds(laptop, "run", "--", "uname")
@@ -174,6 +191,15 @@ def test_a_pixi_workspace_is_activated_in_the_jobs_copy(laptop):
         """})
     assert succeeds(laptop, "run", "--env", "OWN=job", "--", "pixi", "run", "sh", "-c",
                     "cd /; echo $(uname; cat $FILE) $OWN $CUDA_VISIBLE_DEVICES").stdout == "sent pixi found job\n"
+
+
+def test_a_pixi_script_finds_its_own_directory_on_a_worker_without_pixi(laptop):
+    make_tools(laptop.work / ".pixi/envs/default")
+    write_files(laptop.work, {".pixi/.gitignore": "*", "pixi.toml": 'activation.scripts = ["my tools/env.sh"]',
+                              "my tools/env.sh": 'export MODE=$(ls "$(dirname "$BASH_SOURCE")")',
+                              "calls.py": "def f(): pass"})
+    assert succeeds(laptop, "run", "--", "pixi", "run", "uname").stdout == "sent env.sh\n"
+    assert "uses BASH_SOURCE" in succeeds(laptop, "call", "calls:f").stderr
 
 
 def test_uv_run_does_not_use_an_outdated_version(laptop):

@@ -33,8 +33,8 @@ Activation activate_conda(const std::string& root, const std::string& extra_scri
 /// answer, and the names of the variables that must not change.
 Status activate_pixi(posix::Command& job, const std::vector<std::string>& arguments);
 
-/// Describes the conda environment at `path`, unless it has Python or there is none.
-std::optional<ToolEnvironment> read_tool_environment(const std::string& path);
+/// Describes the conda environment at `path`, if there is one.
+std::optional<ToolEnvironment> read_tool_environment(const std::string& path, bool may_have_python);
 
 /// Changes when one of the files changes that activate_conda reads directly.
 std::string activation_stamp(const std::string& root);

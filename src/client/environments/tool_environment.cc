@@ -5,6 +5,7 @@
 #include "client/environments/project_python.h"
 #include "client/environments/python_files.h"
 #include "gpl/client/upload_check.h"
+#include "gpl/core/command_line.h"
 #include "gpl/core/locked_environment.h"
 #include "gpl/probe/conda_environment.h"
 #include "gpl/probe/package_queries.h"
@@ -55,10 +56,11 @@ void choose_tools(SubmissionRequest& request, bool runs_here, const Voice& voice
   request.tools = probe::read_tool_environment(
       earlier    ? earlier->root
       : is_named ? (std::filesystem::path(request.source) / asked.environment).string()
-                 : find_active_conda(request.job.spec.command, search));
+                 : find_active_conda(request.job.spec.command, search),
+      static_cast<bool>(earlier));
   if (earlier && !request.tools)
     voice.complain("warning: the job runs without " + printable(earlier->root) +
-                   ", which is gone or has Python now. Pass --environment, or --as-it-was");
+                   ", which is gone. Pass --environment, or --as-it-was");
   // An outdated environment must not replace the one that the worker's pixi would install.
   if (request.tools && !is_named && read_pixi_run(request.job.spec.command))
     if (const probe::PixiState state = probe::ask_pixi(request.tools->root);
@@ -67,6 +69,47 @@ void choose_tools(SubmissionRequest& request, bool runs_here, const Voice& voice
   if (!request.tools) return;
   if (is_named && !earlier) asked.environment.clear();
   request.tools->activation = pixi_activation_of(request.tools->root, search);
+}
+
+void choose_shadowed_conda(SubmissionRequest& request, const Voice& voice) {
+  const LockedEnvironment* locked = request.job.requirement.locked->get();
+  const bool has_venv = request.python && request.python->kind == probe::LocalPython::Kind::venv;
+  if (request.tools || (!has_venv && (locked == nullptr || uses_pixi(*locked)))) return;
+  const probe::EnvironmentSearch search = probe::own_environment_search();
+  const std::string& root = search.conda_prefix;
+  if (root.empty() || ::access((root + "/condabin").c_str(), F_OK) == 0 ||
+      ::access((root + "/conda-meta").c_str(), F_OK) != 0)
+    return;
+  const JobSpec& spec = request.job.spec;
+  std::vector<std::string> programs = *spec.needs;
+  // A build may have a program of the same name, and gpl stands in for uv.
+  if (has_venv && !spec.calls && !spec.command.empty() && base_name(spec.command.front()) != "uv")
+    programs.push_back(spec.command.front());
+  const std::string path =
+      (has_venv ? request.python->environment.root + "/bin:" : "") + search.path;
+  const auto is_from_conda = [&](const std::string& name) {
+    const posix::Program found = posix::find_program({{name}, {"PATH=" + path}, search.folder});
+    return found.failure.errno_value == 0 && found.path.starts_with(root + "/bin/");
+  };
+  if (std::ranges::none_of(programs, is_from_conda))
+    return voice.say("the active conda environment " + printable(base_name(root)) +
+                     " is not sent, because the job has another Python. To send it, name one of "
+                     "its programs with --needs");
+  request.tools = probe::read_tool_environment(root, true);
+  if (request.tools) request.tools->activation = pixi_activation_of(request.tools->root, search);
+}
+
+void warn_of_pathless_activation(const SubmissionRequest& request, const Voice& voice) {
+  const JobSpec& spec = request.job.spec;
+  const Requirement& asked = request.job.requirement;
+  const std::string activation = request.tools  ? request.tools->activation
+                                 : asked.python ? *asked.python->activation
+                                                : "";
+  if ((spec.calls || spec.staging == StagingMode::none) &&
+      activation.find("BASH_SOURCE") != std::string::npos)
+    voice.complain(
+        "warning: a pixi activation script uses BASH_SOURCE, which is not set for functions or "
+        "with --no-stage. Pass the variables that depend on it with --env");
 }
 
 Result<std::vector<artifact::Entry>> settle_tools(Session& session, SubmissionRequest& request,

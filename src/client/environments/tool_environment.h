@@ -9,6 +9,13 @@ namespace gpl::client {
 /// before its rerun, that `pixi run` would use, or that is active.
 void choose_tools(SubmissionRequest& request, bool runs_here, const Voice& voice);
 
+/// Handles an active conda environment whose Python the job does not use. Those are large, so it
+/// becomes SubmissionRequest::tools only if the command or --needs names one of its programs.
+void choose_shadowed_conda(SubmissionRequest& request, const Voice& voice);
+
+/// Warns if pixi's activation scripts need their own paths, and will run without the job's files.
+void warn_of_pathless_activation(const SubmissionRequest& request, const Voice& voice);
+
 /// Sets Requirement::tools, and returns the files to upload. If the environment is of no use in
 /// this cluster, it warns and returns none.
 Result<std::vector<artifact::Entry>> settle_tools(Session& session, SubmissionRequest& request,

@@ -181,6 +181,10 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
   submission.id_ = id.value();
   if (Status placed = settle_python(session, submission.request_, voice); !placed.ok())
     return std::move(placed).error();
+  if (!submission.request_.python_is_settled) {
+    choose_shadowed_conda(submission.request_, voice);
+    warn_of_pathless_activation(submission.request_, voice);
+  }
   if (submission.request_.tools) submission.command_without_tools_ = submission.job().spec.command;
   Result<std::vector<artifact::Entry>> tools = settle_tools(session, submission.request_, voice);
   if (!tools.ok()) return tools.error();

@@ -7,14 +7,16 @@
 
 namespace gpl::probe {
 
-std::optional<ToolEnvironment> read_tool_environment(const std::string& path) {
+std::optional<ToolEnvironment> read_tool_environment(const std::string& path,
+                                                     bool may_have_python) {
   // A record has its dependencies before its long list of files.
   constexpr std::size_t record_start_bytes = 8192;
   constexpr std::string_view dependency = "\"__glibc >=2.";
   const SystemRoot files;
   const std::string records = path + "/conda-meta/";
-  if (path.empty() || !files.is_folder(records) || files.exists(path + "/bin/python3") ||
-      files.exists(path + "/bin/python"))
+  if (path.empty() || !files.is_folder(records) ||
+      (!may_have_python &&
+       (files.exists(path + "/bin/python3") || files.exists(path + "/bin/python"))))
     return std::nullopt;
   int minor = 0;
   for (const std::string& name : files.names(records)) {

@@ -69,6 +69,16 @@ std::string export_line(const std::string& name, const std::string& value) {
   return line + "\"\n";
 }
 
+/// A script that looks for its own path runs from the job's copy, where that is known.
+std::string script_text(const std::filesystem::path& script, const std::string& workspace) {
+  std::string text = SystemRoot().read(script, JobPython::max_activation_bytes + 1).value_or("");
+  if (text.find("BASH_SOURCE") == std::string::npos) return text;
+  const std::string copy =
+      "\"$PIXI_PROJECT_ROOT\"/" + shell_words({script.lexically_relative(workspace).string()});
+  return "if [[ $PIXI_PROJECT_ROOT = /* && -f " + copy + " ]]; then . " + copy + "; else :\n" +
+         text + "\nfi";
+}
+
 }  // namespace
 
 std::optional<PixiEnvironment> read_pixi_environment(const std::string& folder,
@@ -101,8 +111,7 @@ std::optional<PixiEnvironment> read_pixi_environment(const std::string& folder,
         for (const auto& [key, value] : *pairs) variables += export_line(key, value);
     }
     for (const std::string& script : found.scripts)
-      found.activation +=
-          SystemRoot().read(script, JobPython::max_activation_bytes + 1).value_or("") + "\n";
+      found.activation += script_text(script, workspace) + "\n";
     if (!found.activation.empty() || !variables.empty())
       found.activation =
           export_line("PIXI_PROJECT_ROOT", to_workspace) + found.activation + variables;
