@@ -68,6 +68,7 @@ TEST_CASE("relocation rewrites the recorded files, within the padding of binary 
   top.write("env/bin/config", "/envs/a/lib:/envs/ab:/envs/a", 0555);
   top.write("env/lib/a.so", "\0/envs/a/x:/envs/a/y\0\0\0\0\0\0\0next\0/envs/a/z\0full"s);
   top.write("env/share/plain", "/envs/a");
+  top.write("env/bin/entry", "#!/envs/a/bin/python\n", 0555);
   top.write("outside", "/envs/a");
   std::filesystem::create_directory_symlink("..", top / "env/link");
   std::filesystem::create_hard_link(top / "env/bin/config", top / "twin");
@@ -76,6 +77,7 @@ TEST_CASE("relocation rewrites the recorded files, within the padding of binary 
   CHECK(SystemRoot().is_executable(top / "env/bin/config"));
   CHECK(read("env/lib/a.so") == "\0/cache/one/x:/cache/one/y\0next\0/envs/a/z\0full"s);
   CHECK(read("env/share/plain") == "/envs/a");
+  CHECK(read("env/bin/entry") == "#!/cache/one/bin/python\n");
   CHECK(read("outside") == "/envs/a");
   CHECK(read("twin") == "/envs/a/lib:/envs/ab:/envs/a");
 }

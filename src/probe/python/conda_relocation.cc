@@ -31,6 +31,9 @@ std::set<std::string> files_with_prefix(const std::string& folder) {
   std::set<std::string> paths = {"conda-meta/state"};
   for (const std::string scripts : {"etc/conda/activate.d/", "etc/conda/env_vars.d/"})
     for (const std::string& name : root.names("/" + scripts)) paths.insert(scripts + name);
+  // The records do not mark the scripts that an installer writes for Python's entry points.
+  for (const std::string& name : root.names("/bin"))
+    if (root.read("/bin/" + name, 2).value_or("").starts_with("#!")) paths.insert("bin/" + name);
   for (const std::string& name : root.names("/conda-meta")) {
     if (!name.ends_with(".json")) continue;
     const auto record =
