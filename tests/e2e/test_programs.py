@@ -143,6 +143,17 @@ def test_a_conda_environment_behind_a_virtual_one_is_sent_for_its_programs(lapto
         assert done.stdout == "sent active\n" and "not sent" not in done.stderr
     job = succeeds(laptop, "rerun", "last").stdout.strip()
     assert succeeds(laptop, "attach", job).stdout == "sent active\n"
+    laptop.env["PATH"] = f"{root}/bin:{laptop.env['PATH']}"
+    assert "that of VIRTUAL_ENV" in succeeds(laptop, "run", "--needs", "uname", "--", "python", "-V").stderr
+
+
+def test_a_program_of_a_further_conda_environment_gets_a_warning(laptop):
+    laptop.env["CONDA_PREFIX"] = make_tools(laptop.home / "upper")
+    write_files(laptop.home / "lower", {"bin/true": "#!/bin/sh", "conda-meta/history": ""}, 0o755)
+    laptop.env["PATH"] = f"{laptop.home}/lower/bin:{laptop.env['PATH']}"
+    assert "not sent" not in succeeds(laptop, "run", "--", "uname").stderr
+    for words in (["--", "true"], ["--needs", "true", "--", "uname"]):
+        assert f"your true is from {laptop.home}/lower, which is not sent" in succeeds(laptop, "run", *words).stderr
 
 
 def test_a_job_runs_without_an_environment_that_no_worker_can_run(laptop):

@@ -313,6 +313,23 @@ def test_pixi_run_after_a_changed_pin(laptop, tmp_path, client, options):
             assert ".pixi" not in shell(laptop, "gpl ls last 2>&1")
 
 
+def test_pixi_with_needs_and_with_a_rerun_after_a_changed_pin(laptop, tmp_path):
+    write_channel(tmp_path)
+    write_files(laptop.work, {"pixi.toml": f"""dependencies.solver = "==1"
+        tasks.go = "solver"
+        activation.env.TOOLS = "/dev/null"
+        [workspace]
+        channels = ["file://{tmp_path}"]
+        platforms = ["{SUBDIR}"]
+        conda-pypi-map = {{}}"""})
+    shell(laptop, "pixi install")
+    said = shell(laptop, "gpl run --needs solver -- pixi run go 2>&1")
+    assert "1 /dev/null" in said and "--stage .pixi" not in said
+    job = shell(laptop, "gpl submit -- pixi run solver").strip()
+    shell(laptop, f"gpl wait {job} && sed -i s/==1/==2/ pixi.toml && pixi lock")
+    assert "pixi would update it" in shell(laptop, f"gpl rerun {job} 2>&1 && gpl wait last")
+
+
 @pytest.mark.parametrize("client", CLIENTS)
 def test_pixi_run_with_conflicting_environments(laptop, tmp_path, client):
     write_channel(tmp_path)

@@ -2,11 +2,14 @@
 #include <unistd.h>
 #include <algorithm>
 #include <filesystem>
+#include <map>
 #include "client/environments/project_python.h"
 #include "client/environments/python_files.h"
 #include "gpl/client/upload_check.h"
 #include "gpl/core/command_line.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/locked_environment.h"
+#include "gpl/core/text.h"
 #include "gpl/probe/conda_environment.h"
 #include "gpl/probe/package_queries.h"
 #include "gpl/probe/pixi_project.h"
@@ -42,6 +45,53 @@ void call_tool_directly(SubmissionRequest& request) {
     command.front() = path.filename();
 }
 
+/// Returns "" for a path that does not exist.
+std::string real_path_of(const std::string& path) {
+  std::error_code missing;
+  return std::filesystem::canonical(path, missing);
+}
+
+bool is_conda_root(const std::string& root) {
+  return !root.empty() && ::access((root + "/conda-meta").c_str(), F_OK) == 0;
+}
+
+/// Returns the real path of the directory in whose bin `path` finds the program, or "".
+std::string environment_of(const std::string& program, const std::string& path,
+                           const probe::EnvironmentSearch& search) {
+  const posix::Program found = posix::find_program({{program}, {"PATH=" + path}, search.folder});
+  if (found.failure.errno_value != 0 || !found.path.starts_with('/')) return "";
+  return real_path_of(std::string(ancestor_of(found.path, 2)));
+}
+
+/// Returns the conda environments, beside the job's own, from which the shell takes the command or
+/// one of --needs. Each has the name of such a program.
+std::map<std::string, std::string> programs_of_unsent_environments(
+    const SubmissionRequest& request, const probe::EnvironmentSearch& search) {
+  const JobSpec& spec = request.job.spec;
+  const LockedEnvironment* locked = request.job.requirement.locked->get();
+  std::vector<std::string> programs = *spec.needs;
+  // A build may have a program of the command's name.
+  if ((request.python || locked == nullptr) && !spec.calls && !spec.command.empty()) {
+    const std::optional<PixiRun> run = read_pixi_run(spec.command);
+    programs.push_back(spec.command[run ? run->program : 0]);
+  }
+  const std::string python = request.python ? request.python->environment.root : "";
+  const std::string tools = request.tools ? request.tools->root : "";
+  std::string path = search.path;
+  for (const std::string& own : {tools, python})
+    if (!own.empty()) path.insert(0, own + "/bin:");
+  std::map<std::string, std::string> unsent;
+  for (const std::string& program : programs) {
+    const std::string root = environment_of(program, path, search);
+    const bool is_built =
+        locked != nullptr && uses_pixi(*locked) && root.find("/.pixi/envs/") != root.npos;
+    if (is_conda_root(root) && root != real_path_of(python) && root != tools && !is_built &&
+        !has_word("uv pixi", base_name(program)))
+      unsent.emplace(root, program);
+  }
+  return unsent;
+}
+
 }  // namespace
 
 void choose_tools(SubmissionRequest& request, bool runs_here, const Voice& voice) {
@@ -67,36 +117,55 @@ void choose_tools(SubmissionRequest& request, bool runs_here, const Voice& voice
         state.is_lock_stale || !state.pending.empty())
       request.tools.reset();
   if (!request.tools) return;
+  // A rerun has lost its `pixi run`, so no worker would update the environment.
+  if (earlier && ancestor_of(earlier->root, 1).ends_with("/.pixi/envs"))
+    if (const probe::PixiState state = probe::ask_pixi(earlier->root);
+        state.is_lock_stale || !state.pending.empty())
+      voice.complain("warning: the job gets " + printable(earlier->root) +
+                     " as it is, although pixi would update it. Run 'pixi install'");
   if (is_named && !earlier) asked.environment.clear();
   request.tools->activation = pixi_activation_of(request.tools->root, search);
 }
 
 void choose_shadowed_conda(SubmissionRequest& request, const Voice& voice) {
   const LockedEnvironment* locked = request.job.requirement.locked->get();
-  const bool has_venv = request.python && request.python->kind == probe::LocalPython::Kind::venv;
-  if (request.tools || (!has_venv && (locked == nullptr || uses_pixi(*locked)))) return;
+  if (!request.python && !request.tools && locked == nullptr) return;
   const probe::EnvironmentSearch search = probe::own_environment_search();
-  const std::string& root = search.conda_prefix;
-  if (root.empty() || ::access((root + "/condabin").c_str(), F_OK) == 0 ||
-      ::access((root + "/conda-meta").c_str(), F_OK) != 0)
-    return;
-  const JobSpec& spec = request.job.spec;
-  std::vector<std::string> programs = *spec.needs;
-  // A build may have a program of the same name, and gpl stands in for uv.
-  if (has_venv && !spec.calls && !spec.command.empty() && base_name(spec.command.front()) != "uv")
-    programs.push_back(spec.command.front());
-  const std::string path =
-      (has_venv ? request.python->environment.root + "/bin:" : "") + search.path;
-  const auto is_from_conda = [&](const std::string& name) {
-    const posix::Program found = posix::find_program({{name}, {"PATH=" + path}, search.folder});
-    return found.failure.errno_value == 0 && found.path.starts_with(root + "/bin/");
-  };
-  if (std::ranges::none_of(programs, is_from_conda))
-    return voice.say("the active conda environment " + printable(base_name(root)) +
-                     " is not sent, because the job has another Python. To send it, name one of "
-                     "its programs with --needs");
-  request.tools = probe::read_tool_environment(root, true);
-  if (request.tools) request.tools->activation = pixi_activation_of(request.tools->root, search);
+  const std::string active = real_path_of(search.conda_prefix);
+  const bool has_venv = request.python && request.python->kind == probe::LocalPython::Kind::venv;
+  const bool can_send =
+      !request.tools && (has_venv || (locked != nullptr && !uses_pixi(*locked))) &&
+      is_conda_root(active) && ::access((active + "/condabin").c_str(), F_OK) != 0;
+  const auto unsent = programs_of_unsent_environments(request, search);
+  if (can_send && unsent.contains(active)) {
+    request.tools = probe::read_tool_environment(active, true);
+    if (request.tools) request.tools->activation = pixi_activation_of(active, search);
+  } else if (can_send) {
+    voice.complain("warning: the active conda environment " + printable(base_name(active)) +
+                   " is not sent, because the job has another Python. To send it, name one of "
+                   "its programs with --needs");
+  }
+  for (const auto& [root, program] : unsent)
+    if (!request.tools || request.tools->root != root)
+      voice.complain("warning: your " + printable(program) + " is from " + printable(root) +
+                     ", which is not sent, so the job gets the worker's. To choose that "
+                     "environment, pass --environment");
+  const std::vector<std::string>& command = request.job.spec.command;
+  if (can_send && has_venv && !command.empty() &&
+      real_path_of(search.virtual_env) == request.python->environment.root &&
+      environment_of(command.front(), search.path, search) == active &&
+      ::access((request.python->environment.root + "/bin/" + command.front()).c_str(), X_OK) == 0)
+    voice.complain("warning: your " + printable(command.front()) + " is from " + printable(active) +
+                   ", but the job gets that of VIRTUAL_ENV. To choose, pass --environment");
+}
+
+void leave_needs_to_pixi(SubmissionRequest& request) {
+  const std::optional<PixiRun> run = read_pixi_run(request.job.spec.command);
+  if (!run || request.tools) return;
+  if (const auto pixi = probe::read_pixi_environment(request.source, run->environment))
+    std::erase_if(*request.job.spec.needs, [&](const std::string& name) {
+      return ::access((pixi->root + "/bin/" + name).c_str(), X_OK) == 0;
+    });
 }
 
 void warn_of_pathless_activation(const SubmissionRequest& request, const Voice& voice) {

@@ -23,6 +23,8 @@ bool is_cache_or_environment(const std::string& source, const artifact::Ignored&
       ".venv .pixi .direnv node_modules .DS_Store .idea .vscode *.swp *~ *.o .gitignore .gplignore "
       ".gpl.toml *.gpl-*",
       ' ');
+  // pixi's own .gitignore ignores the entries of that directory one by one.
+  if (("/" + item.path).find("/.pixi/") != std::string::npos) return true;
   const std::string name = item.path.substr(item.path.rfind('/') + 1);
   if (std::ranges::any_of(names, [&](std::string_view glob) { return probe::matches(glob, name); }))
     return true;

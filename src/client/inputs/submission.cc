@@ -183,6 +183,7 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
     return std::move(placed).error();
   if (!submission.request_.python_is_settled) {
     choose_shadowed_conda(submission.request_, voice);
+    leave_needs_to_pixi(submission.request_);
     warn_of_pathless_activation(submission.request_, voice);
   }
   if (submission.request_.tools) submission.command_without_tools_ = submission.job().spec.command;
