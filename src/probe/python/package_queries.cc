@@ -90,7 +90,8 @@ LockState check_uv_lock(const std::string& directory, const LockFile& lock) {
                  directory, {"UV_PROJECT_ENVIRONMENT=/dev/fd/none", "PYTHONHASHSEED=none"});
   const auto says = [&](const char* text) { return answer.err.find(text) != std::string::npos; };
   if (says("needs to be updated") || says("No solution found")) return LockState::stale;
-  if (says("PYTHONHASHSEED")) return LockState::needs_build;
+  if (says("PYTHONHASHSEED") && (says("build backend") || says("Build backend")))
+    return LockState::needs_build;
   return answer.ending == ProbeAnswer::Ending::exited && answer.number == 0 ? LockState::current
                                                                             : LockState::unchecked;
 }
