@@ -954,7 +954,7 @@ gets a warning. So it does if the upload is refused, or needs *--trust-project*.
 
 A job whose Python is a virtual environment or comes from _uv.lock_ may also have an active conda
 environment with Python. That one is uploaded in the same way if *--needs* names one of its programs,
-or if a virtual environment lacks _COMMAND_ and it has it. Otherwise gpl warns that it is not sent.
+or if _COMMAND_ is the name of one that the virtual environment lacks. Otherwise gpl warns that it is not sent.
 No further environment is sent, such as conda's base, a stacked one, or one beside pixi's. gpl warns if
 _COMMAND_ or a program of *--needs* is from such an environment.
 

@@ -119,6 +119,7 @@ def test_an_environment_without_python_is_sent_behind_the_jobs_python(laptop):
     assert succeeds(laptop, "call", "calls:name").stdout == '"sent active"\n'
     assert succeeds(laptop, "run", "--environment", "none", "--", "uname").stdout == "Linux\n"
     assert succeeds(laptop, "run", "--env", f"PATH={root}/bin:/usr/bin", "--", "uname").stdout == "sent active\n"
+    assert succeeds(laptop, "run", "--environment", ".venv", "--", "env", "uname").stdout == "sent active\n"
     show = "[ $(echo $PATH | tr : '\\n' | grep -m1 /bin$) = $VIRTUAL_ENV/bin ] && python -c 'import thing' && uname"
     assert succeeds(laptop, "run", "--", "sh", "-c", show).stdout == "sent active\n"
     del laptop.env["CONDA_PREFIX"]
@@ -143,6 +144,8 @@ def test_a_conda_environment_behind_a_virtual_one_is_sent_for_its_programs(lapto
         assert done.stdout == "sent active\n" and "not sent" not in done.stderr
     job = succeeds(laptop, "rerun", "last").stdout.strip()
     assert succeeds(laptop, "attach", job).stdout == "sent active\n"
+    by_path = laptop("run", "--", f"{root}/bin/python", "-c", "import thing", text=True)
+    assert by_path.returncode == 127 and "which is not sent" in by_path.stderr
     laptop.env["PATH"] = f"{root}/bin:{laptop.env['PATH']}"
     assert "that of VIRTUAL_ENV" in succeeds(laptop, "run", "--needs", "uname", "--", "python", "-V").stderr
 

@@ -325,6 +325,8 @@ def test_pixi_with_needs_and_with_a_rerun_after_a_changed_pin(laptop, tmp_path):
     shell(laptop, "pixi install")
     said = shell(laptop, "gpl run --needs solver -- pixi run go 2>&1")
     assert "1 /dev/null" in said and "--stage .pixi" not in said
+    activated = "uv venv -q && export CONDA_PREFIX=$PWD/.pixi/envs/default PATH=$PWD/.pixi/envs/default/bin:$PATH"
+    assert shell(laptop, f"{activated} && gpl run --needs solver -- pixi run go && rm -r .venv") == "1 /dev/null\n"
     job = shell(laptop, "gpl submit -- pixi run solver").strip()
     shell(laptop, f"gpl wait {job} && sed -i s/==1/==2/ pixi.toml && pixi lock")
     assert "pixi would update it" in shell(laptop, f"gpl rerun {job} 2>&1 && gpl wait last")

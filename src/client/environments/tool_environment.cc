@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <filesystem>
 #include <map>
+#include <mutex>
+#include <set>
 #include "client/environments/project_python.h"
 #include "client/environments/python_files.h"
 #include "gpl/client/upload_check.h"
@@ -43,6 +45,14 @@ void call_tool_directly(SubmissionRequest& request) {
           (std::filesystem::path(request.source) / command.front()).lexically_normal();
       path.parent_path() == request.tools->root + "/bin")
     command.front() = path.filename();
+}
+
+/// A process that submits function calls chooses their environment again and again.
+void warn_once(const Voice& voice, const std::string& warning) {
+  static std::mutex mutex;
+  static std::set<std::string> printed;
+  const std::scoped_lock lock(mutex);
+  if (!voice.is_quiet() && printed.insert(warning).second) voice.say("warning: " + warning);
 }
 
 /// Returns "" for a path that does not exist.
@@ -128,35 +138,43 @@ void choose_tools(SubmissionRequest& request, bool runs_here, const Voice& voice
 }
 
 void choose_shadowed_conda(SubmissionRequest& request, const Voice& voice) {
+  const std::vector<std::string>& command = request.job.spec.command;
   const LockedEnvironment* locked = request.job.requirement.locked->get();
-  if (!request.python && !request.tools && locked == nullptr) return;
+  if (!request.tools && (read_pixi_run(command) || (!request.python && locked == nullptr))) return;
   const probe::EnvironmentSearch search = probe::own_environment_search();
   const std::string active = real_path_of(search.conda_prefix);
+  const std::string program = command.empty() ? "" : command.front();
   const bool has_venv = request.python && request.python->kind == probe::LocalPython::Kind::venv;
+  // The job would call such a program by its name, and could get that of its Python instead.
+  const bool names_path =
+      program.find('/') != program.npos &&
+      real_path_of((std::filesystem::path(request.source) / program).parent_path()) ==
+          active + "/bin";
   const bool can_send =
-      !request.tools && (has_venv || (locked != nullptr && !uses_pixi(*locked))) &&
+      !request.tools && !names_path && (has_venv || (locked != nullptr && !uses_pixi(*locked))) &&
       is_conda_root(active) && ::access((active + "/condabin").c_str(), F_OK) != 0;
   const auto unsent = programs_of_unsent_environments(request, search);
-  if (can_send && unsent.contains(active)) {
-    request.tools = probe::read_tool_environment(active, true);
-    if (request.tools) request.tools->activation = pixi_activation_of(active, search);
-  } else if (can_send) {
-    voice.complain("warning: the active conda environment " + printable(base_name(active)) +
-                   " is not sent, because the job has another Python. To send it, name one of "
-                   "its programs with --needs");
+  if (can_send) {
+    request.tools = probe::read_tool_environment(active, unsent.contains(active));
+    if (request.tools)
+      request.tools->activation = pixi_activation_of(active, search);
+    else
+      warn_once(voice,
+                "the active conda environment " + printable(base_name(active)) +
+                    " is not sent, because the job has another Python. To send it, name one of "
+                    "its programs with --needs");
   }
-  for (const auto& [root, program] : unsent)
+  for (const auto& [root, name] : unsent)
     if (!request.tools || request.tools->root != root)
-      voice.complain("warning: your " + printable(program) + " is from " + printable(root) +
-                     ", which is not sent, so the job gets the worker's. To choose that "
-                     "environment, pass --environment");
-  const std::vector<std::string>& command = request.job.spec.command;
-  if (can_send && has_venv && !command.empty() &&
+      warn_once(voice, "your " + printable(name) + " is from " + printable(root) +
+                           ", which is not sent, so the job gets the worker's. To choose that "
+                           "environment, pass --environment");
+  if (can_send && has_venv &&
       real_path_of(search.virtual_env) == request.python->environment.root &&
-      environment_of(command.front(), search.path, search) == active &&
-      ::access((request.python->environment.root + "/bin/" + command.front()).c_str(), X_OK) == 0)
-    voice.complain("warning: your " + printable(command.front()) + " is from " + printable(active) +
-                   ", but the job gets that of VIRTUAL_ENV. To choose, pass --environment");
+      environment_of(program, search.path, search) == active &&
+      ::access((request.python->environment.root + "/bin/" + program).c_str(), X_OK) == 0)
+    warn_once(voice, "your " + printable(program) + " is from " + printable(active) +
+                         ", but the job gets that of VIRTUAL_ENV. To choose, pass --environment");
 }
 
 void leave_needs_to_pixi(SubmissionRequest& request) {
@@ -176,9 +194,9 @@ void warn_of_pathless_activation(const SubmissionRequest& request, const Voice& 
                                                 : "";
   if ((spec.calls || spec.staging == StagingMode::none) &&
       activation.find("BASH_SOURCE") != std::string::npos)
-    voice.complain(
-        "warning: a pixi activation script uses BASH_SOURCE, which is not set for functions or "
-        "with --no-stage. Pass the variables that depend on it with --env");
+    warn_once(voice,
+              "a pixi activation script uses BASH_SOURCE, which is not set for functions or "
+              "with --no-stage. Pass the variables that depend on it with --env");
 }
 
 Result<std::vector<artifact::Entry>> settle_tools(Session& session, SubmissionRequest& request,
