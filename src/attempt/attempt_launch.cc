@@ -28,6 +28,7 @@
 #include "gpl/core/job_paths.h"
 #include "gpl/core/packed_environment.h"
 #include "gpl/core/scheduler.h"
+#include "gpl/core/suitable_devices.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
@@ -365,19 +366,11 @@ DeviceTry take_allocated(const AttemptOrder& order, const AttemptSite& site,
 /// because two such jobs could each claim a part.
 std::vector<DeviceChoice> awaited_devices(const AttemptOrder& order, const AttemptSite& site) {
   if (order.allocation.devices.size() == 1) return {order.allocation.devices.front().device};
-  std::vector<DeviceChoice> devices;
   const Requirement& asked = order.description.requirement;
-  if (!order.allocation.devices.empty() || asked.gpus != 1) return devices;
+  if (!order.allocation.devices.empty() || asked.gpus != 1) return {};
   PeerView here = view_of(site.offer);
   here.reported_at = posix::wall_clock();
-  for (Fit fit = judge(asked, here, *here.reported_at); fit.placement;
-       fit = judge(asked, here, *here.reported_at)) {
-    devices.push_back(fit.placement->devices.front());
-    DeviceHold& hold = here.holds.emplace_back();
-    hold.kind = devices.back().kind;
-    hold.index = devices.back().index;
-  }
-  return devices;
+  return suitable_devices(asked, here, *here.reported_at);
 }
 
 /// Another cluster's next job starts too soon for a process that polls the lock.

@@ -212,6 +212,19 @@ TEST_CASE("a job that runs is told where and since when") {
   CHECK(scene.headline(job) == "running on lab1 for 3m, being cancelled");
 }
 
+TEST_CASE("an assigned job names the other cluster that has locked its card") {
+  Explained scene;
+  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
+  PeerOffer offer = machine(8, {24});
+  const PeerId peer = scene.add(offer);
+  const JobId job = scene.submit(for_cards(1));
+  scene.pass();
+  offer.accelerators[0].foreign_holds->emplace_back().holder = "job 7 in another cluster";
+  scene.report(peer, offer);
+  CHECK(scene.headline(job) ==
+        "waiting on lab1 for cuda:0, which is in use by job 7 in another cluster");
+}
+
 TEST_CASE("where a job runs is told as doubtful while its peer is out of reach") {
   Explained scene({machine(8)});
   const JobId job = scene.run(for_cpus(1), PeerId{1}, one_cpu());

@@ -2,17 +2,39 @@
 
 #include <algorithm>
 
+#include "gpl/core/suitable_devices.h"
+
 namespace gpl {
 
+std::vector<DeviceChoice> suitable_devices(const Requirement& asked, PeerView view, Instant now) {
+  std::vector<DeviceChoice> devices;
+  for (Fit fit = judge(asked, view, now); fit.placement && !fit.placement->devices.empty();
+       fit = judge(asked, view, now))
+    for (const DeviceChoice& choice : fit.placement->devices) {
+      devices.push_back(choice);
+      DeviceHold& hold = view.holds.emplace_back();
+      hold.kind = choice.kind;
+      hold.index = choice.index;
+    }
+  return devices;
+}
+
+const DeviceHold* find_foreign_obstacle(const PeerOffer& offer, const Allocation& allocation) {
+  for (const DeviceClaim& claim : allocation.devices)
+    if (const Accelerator* card = find_device(offer.accelerators, claim.device))
+      for (const DeviceHold& hold : *card->foreign_holds)
+        if ((hold.slice.empty() || hold.slice == claim.device.slice) &&
+            !(hold.shared_memory_bytes && claim.shared_memory_bytes))
+          return &hold;
+  return nullptr;
+}
+
 bool lacks_a_card(const PeerOffer& offer, const Allocation& allocation) {
-  return std::ranges::any_of(allocation.devices, [&](const DeviceClaim& claim) {
-    const Accelerator* card = find_device(offer.accelerators, claim.device);
-    if (card == nullptr || !card->usable || is_withdrawn(*card)) return true;
-    return std::ranges::any_of(*card->foreign_holds, [&](const DeviceHold& hold) {
-      return (hold.slice.empty() || hold.slice == claim.device.slice) &&
-             !(hold.shared_memory_bytes && claim.shared_memory_bytes);
-    });
-  });
+  return find_foreign_obstacle(offer, allocation) != nullptr ||
+         std::ranges::any_of(allocation.devices, [&](const DeviceClaim& claim) {
+           const Accelerator* card = find_device(offer.accelerators, claim.device);
+           return card == nullptr || !card->usable || is_withdrawn(*card);
+         });
 }
 
 std::uint64_t counted_outside_bytes(const Accelerator& card, std::uint64_t outside_bytes,

@@ -7,6 +7,9 @@
 /// Checks whether the cards of an existing allocation still suit its job.
 namespace gpl {
 
+/// Returns a lock of another cluster or a local run that keeps the job from one of them, or null.
+const DeviceHold* find_foreign_obstacle(const PeerOffer& offer, const Allocation& allocation);
+
 /// Whether one of them is missing from the offer, or takes no new jobs.
 /// A card that another cluster or a local run has locked counts too.
 bool lacks_a_card(const PeerOffer& offer, const Allocation& allocation);

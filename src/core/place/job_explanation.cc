@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "core/place/call_deadlock.h"
+#include "core/place/card_fitness.h"
 #include "core/place/data_search.h"
 #include "core/place/explanation_parts.h"
 #include "core/place/steering.h"
@@ -64,12 +65,19 @@ std::string format_stop_cause(const JobRecord& job, const PlacedTasks& placed) {
   return *placed.is_preempted ? "being preempted" : "stopping because another node failed";
 }
 
+std::string starting_headline(const PeerOffer& offer, const Allocation& allocation) {
+  const DeviceHold* lock = find_foreign_obstacle(offer, allocation);
+  if (lock == nullptr) return "starting on " + offer.name;
+  return "waiting on " + offer.name + " for " + device_id(lock->kind, lock->index) +
+         ", which is in use by " + lock->holder;
+}
+
 std::string running_headline(const ClusterState& state, const JobRecord& job, Instant now) {
   const std::vector<AttemptId> all = state.placed_of(job.id);
   if (job.under_way_count == 1 && all.size() == 1) {
     const PlacedTasks& placed = *state.find_placed(all.front());
     const PeerRecord& peer = *state.find_peer(placed.peer);
-    std::string text = !placed.begun ? "starting on " + peer.offer.name
+    std::string text = !placed.begun ? starting_headline(peer.offer, placed.allocation)
                                      : "running on " + peer.offer.name + " for " +
                                            format_short(now - placed.begun->at);
     if (*placed.freed)

@@ -12,6 +12,7 @@
 #include "gpl/core/fair_share.h"
 #include "gpl/core/path_checks.h"
 #include "gpl/core/scheduler.h"
+#include "gpl/core/suitable_devices.h"
 #include "gpl/core/text.h"
 
 namespace gpl::peer {
@@ -27,17 +28,11 @@ constexpr Duration max_staging_turn = seconds(600);
 constexpr Duration pause_after_unused_turn = seconds(300);
 
 /// Any of the cards that suit the job may be the first to become free.
-void add_card_waiter(const JobRecord& job, PeerView view, Instant now, CardDemand& demand) {
+void add_card_waiter(const JobRecord& job, const PeerView& view, Instant now, CardDemand& demand) {
   const Requirement asked = asked_in_cluster(job.description->requirement);
-  for (Fit fit = judge(asked, view, now); fit.placement && !fit.placement->devices.empty();
-       fit = judge(asked, view, now))
-    for (const DeviceChoice& choice : fit.placement->devices) {
-      demand.waiters.try_emplace(device_id(choice.kind, choice.index),
-                                 CardDemand::Waiter{job.id, choice.slice});
-      DeviceHold& hold = view.holds.emplace_back();
-      hold.kind = choice.kind;
-      hold.index = choice.index;
-    }
+  for (const DeviceChoice& choice : suitable_devices(asked, view, now))
+    demand.waiters.try_emplace(device_id(choice.kind, choice.index),
+                               CardDemand::Waiter{job.id, choice.slice});
 }
 
 Result<posix::Fd> claim_card_turn(const Accelerator& card, const CardDemand::Waiter& waiter,
