@@ -955,8 +955,8 @@ gets a warning. So it does if the upload is refused, or needs *--trust-project*.
 A job whose Python is a virtual environment or comes from _uv.lock_ may also have an active conda
 environment with Python. That one is uploaded in the same way if *--needs* names one of its programs,
 or if _COMMAND_ is the name of one that the virtual environment lacks. Otherwise gpl warns that it is not sent.
-No further environment is sent, such as conda's base, a stacked one, or one beside pixi's. gpl warns if
-_COMMAND_ or a program of *--needs* is from such an environment.
+No further environment is sent, such as conda's base, a stacked one, or one beside pixi's. gpl warns of
+each that is active, except the base. If _COMMAND_ or a program of *--needs* is from one, it warns even with *--quiet*.
 
 In a transferred environment, the worker replaces the original path wherever the installer
 wrote it, in text and binary files. It misses a path that was written through a symbolic

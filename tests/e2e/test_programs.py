@@ -155,8 +155,17 @@ def test_a_program_of_a_further_conda_environment_gets_a_warning(laptop):
     write_files(laptop.home / "lower", {"bin/true": "#!/bin/sh", "conda-meta/history": ""}, 0o755)
     laptop.env["PATH"] = f"{laptop.home}/lower/bin:{laptop.env['PATH']}"
     assert "not sent" not in succeeds(laptop, "run", "--", "uname").stderr
-    for words in (["--", "true"], ["--needs", "true", "--", "uname"]):
+    for words in (["--", "true"], ["--quiet", "--needs", "true", "--", "uname"]):
         assert f"your true is from {laptop.home}/lower, which is not sent" in succeeds(laptop, "run", *words).stderr
+
+
+def test_a_stacked_conda_environment_gets_a_warning(laptop):
+    laptop.env["CONDA_PREFIX"] = make_tools(laptop.home / "upper")
+    lower = laptop.env["CONDA_PREFIX_1"] = make_tools(laptop.home / "lower")
+    script = ["run", "--", "sh", "-c", "uname"]
+    assert "not sent" not in succeeds(laptop, *script).stderr
+    laptop.env["PATH"] += f":{lower}/bin"
+    assert "environment lower is not sent" in succeeds(laptop, *script).stderr
 
 
 def test_a_job_runs_without_an_environment_that_no_worker_can_run(laptop):

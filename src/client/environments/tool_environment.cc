@@ -2,11 +2,9 @@
 #include <unistd.h>
 #include <algorithm>
 #include <filesystem>
-#include <map>
-#include <mutex>
-#include <set>
 #include "client/environments/project_python.h"
 #include "client/environments/python_files.h"
+#include "client/environments/unsent_environments.h"
 #include "gpl/client/upload_check.h"
 #include "gpl/core/command_line.h"
 #include "gpl/core/job_paths.h"
@@ -47,61 +45,6 @@ void call_tool_directly(SubmissionRequest& request) {
     command.front() = path.filename();
 }
 
-/// A process that submits function calls chooses their environment again and again.
-void warn_once(const Voice& voice, const std::string& warning) {
-  static std::mutex mutex;
-  static std::set<std::string> printed;
-  const std::scoped_lock lock(mutex);
-  if (!voice.is_quiet() && printed.insert(warning).second) voice.say("warning: " + warning);
-}
-
-/// Returns "" for a path that does not exist.
-std::string real_path_of(const std::string& path) {
-  std::error_code missing;
-  return std::filesystem::canonical(path, missing);
-}
-
-bool is_conda_root(const std::string& root) {
-  return !root.empty() && ::access((root + "/conda-meta").c_str(), F_OK) == 0;
-}
-
-/// Returns the real path of the directory in whose bin `path` finds the program, or "".
-std::string environment_of(const std::string& program, const std::string& path,
-                           const probe::EnvironmentSearch& search) {
-  const posix::Program found = posix::find_program({{program}, {"PATH=" + path}, search.folder});
-  if (found.failure.errno_value != 0 || !found.path.starts_with('/')) return "";
-  return real_path_of(std::string(ancestor_of(found.path, 2)));
-}
-
-/// Returns the conda environments, beside the job's own, from which the shell takes the command or
-/// one of --needs. Each has the name of such a program.
-std::map<std::string, std::string> programs_of_unsent_environments(
-    const SubmissionRequest& request, const probe::EnvironmentSearch& search) {
-  const JobSpec& spec = request.job.spec;
-  const LockedEnvironment* locked = request.job.requirement.locked->get();
-  std::vector<std::string> programs = *spec.needs;
-  // A build may have a program of the command's name.
-  if ((request.python || locked == nullptr) && !spec.calls && !spec.command.empty()) {
-    const std::optional<PixiRun> run = read_pixi_run(spec.command);
-    programs.push_back(spec.command[run ? run->program : 0]);
-  }
-  const std::string python = request.python ? request.python->environment.root : "";
-  const std::string tools = request.tools ? request.tools->root : "";
-  std::string path = search.path;
-  for (const std::string& own : {tools, python})
-    if (!own.empty()) path.insert(0, own + "/bin:");
-  std::map<std::string, std::string> unsent;
-  for (const std::string& program : programs) {
-    const std::string root = environment_of(program, path, search);
-    const bool is_built =
-        locked != nullptr && uses_pixi(*locked) && root.find("/.pixi/envs/") != root.npos;
-    if (is_conda_root(root) && root != real_path_of(python) && root != tools && !is_built &&
-        !has_word("uv pixi", base_name(program)))
-      unsent.emplace(root, program);
-  }
-  return unsent;
-}
-
 }  // namespace
 
 void choose_tools(SubmissionRequest& request, bool runs_here, const Voice& voice) {
@@ -137,44 +80,20 @@ void choose_tools(SubmissionRequest& request, bool runs_here, const Voice& voice
   request.tools->activation = pixi_activation_of(request.tools->root, search);
 }
 
-void choose_shadowed_conda(SubmissionRequest& request, const Voice& voice) {
-  const std::vector<std::string>& command = request.job.spec.command;
-  const LockedEnvironment* locked = request.job.requirement.locked->get();
-  if (!request.tools && (read_pixi_run(command) || (!request.python && locked == nullptr))) return;
+void choose_shadowed_conda(SubmissionRequest& request) {
   const probe::EnvironmentSearch search = probe::own_environment_search();
-  const std::string active = real_path_of(search.conda_prefix);
-  const std::string program = command.empty() ? "" : command.front();
-  const bool has_venv = request.python && request.python->kind == probe::LocalPython::Kind::venv;
+  const std::string active = conda_root_of(search.conda_prefix);
+  if (active.empty() || !can_add_conda(request)) return;
   // The job would call such a program by its name, and could get that of its Python instead.
-  const bool names_path =
-      program.find('/') != program.npos &&
-      real_path_of((std::filesystem::path(request.source) / program).parent_path()) ==
-          active + "/bin";
-  const bool can_send =
-      !request.tools && !names_path && (has_venv || (locked != nullptr && !uses_pixi(*locked))) &&
-      is_conda_root(active) && ::access((active + "/condabin").c_str(), F_OK) != 0;
-  const auto unsent = programs_of_unsent_environments(request, search);
-  if (can_send) {
-    request.tools = probe::read_tool_environment(active, unsent.contains(active));
-    if (request.tools)
-      request.tools->activation = pixi_activation_of(active, search);
-    else
-      warn_once(voice,
-                "the active conda environment " + printable(base_name(active)) +
-                    " is not sent, because the job has another Python. To send it, name one of "
-                    "its programs with --needs");
+  if (const std::vector<std::string>& command = request.job.spec.command;
+      !command.empty() && command.front().find('/') != std::string::npos) {
+    const auto directory = (std::filesystem::path(request.source) / command.front()).parent_path();
+    if (std::error_code missing; std::filesystem::equivalent(directory, active + "/bin", missing))
+      return;
   }
-  for (const auto& [root, name] : unsent)
-    if (!request.tools || request.tools->root != root)
-      warn_once(voice, "your " + printable(name) + " is from " + printable(root) +
-                           ", which is not sent, so the job gets the worker's. To choose that "
-                           "environment, pass --environment");
-  if (can_send && has_venv &&
-      real_path_of(search.virtual_env) == request.python->environment.root &&
-      environment_of(program, search.path, search) == active &&
-      ::access((request.python->environment.root + "/bin/" + program).c_str(), X_OK) == 0)
-    warn_once(voice, "your " + printable(program) + " is from " + printable(active) +
-                         ", but the job gets that of VIRTUAL_ENV. To choose, pass --environment");
+  request.tools = probe::read_tool_environment(
+      active, programs_of_unsent_environments(request, search).contains(active));
+  if (request.tools) request.tools->activation = pixi_activation_of(active, search);
 }
 
 void leave_needs_to_pixi(SubmissionRequest& request) {
@@ -184,19 +103,6 @@ void leave_needs_to_pixi(SubmissionRequest& request) {
     std::erase_if(*request.job.spec.needs, [&](const std::string& name) {
       return ::access((pixi->root + "/bin/" + name).c_str(), X_OK) == 0;
     });
-}
-
-void warn_of_pathless_activation(const SubmissionRequest& request, const Voice& voice) {
-  const JobSpec& spec = request.job.spec;
-  const Requirement& asked = request.job.requirement;
-  const std::string activation = request.tools  ? request.tools->activation
-                                 : asked.python ? *asked.python->activation
-                                                : "";
-  if ((spec.calls || spec.staging == StagingMode::none) &&
-      activation.find("BASH_SOURCE") != std::string::npos)
-    warn_once(voice,
-              "a pixi activation script uses BASH_SOURCE, which is not set for functions or "
-              "with --no-stage. Pass the variables that depend on it with --env");
 }
 
 Result<std::vector<artifact::Entry>> settle_tools(Session& session, SubmissionRequest& request,

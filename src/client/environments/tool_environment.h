@@ -11,14 +11,10 @@ void choose_tools(SubmissionRequest& request, bool runs_here, const Voice& voice
 
 /// Handles an active conda environment whose Python the job does not use. Those are large, so it
 /// becomes SubmissionRequest::tools only if the command or --needs names one of its programs.
-/// It warns of the job's programs that come from any other conda environment.
-void choose_shadowed_conda(SubmissionRequest& request, const Voice& voice);
+void choose_shadowed_conda(SubmissionRequest& request);
 
 /// If the worker's pixi will install the environment, drops the programs of it from --needs.
 void leave_needs_to_pixi(SubmissionRequest& request);
-
-/// Warns if pixi's activation scripts need their own paths, and will run without the job's files.
-void warn_of_pathless_activation(const SubmissionRequest& request, const Voice& voice);
 
 /// Sets Requirement::tools, and returns the files to upload. If the environment is of no use in
 /// this cluster, it warns and returns none.

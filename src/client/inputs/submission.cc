@@ -14,6 +14,7 @@
 #include "client/environments/editable_sources.h"
 #include "client/environments/python_files.h"
 #include "client/environments/tool_environment.h"
+#include "client/environments/unsent_environments.h"
 #include "client/inputs/layer_search.h"
 #include "client/inputs/producer.h"
 #include "client/inputs/task_files.h"
@@ -182,7 +183,8 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
   if (Status placed = settle_python(session, submission.request_, voice); !placed.ok())
     return std::move(placed).error();
   if (!submission.request_.python_is_settled) {
-    choose_shadowed_conda(submission.request_, voice);
+    choose_shadowed_conda(submission.request_);
+    warn_of_unsent_environments(submission.request_, voice);
     leave_needs_to_pixi(submission.request_);
     warn_of_pathless_activation(submission.request_, voice);
   }
