@@ -57,7 +57,7 @@ inside another job counts for the worker's account. A MIG slice or a *--gpu-shar
 counts as a whole GPU, and all GPU models count the same.
 
 A large or multi-node job reserves machines when its turn comes, and moves to others that
-are likely to be free sooner. Jobs whose time limit ends first still run there. So do preemptible
+are likely to be free sooner. Jobs whose time limit and *--grace* end first still run there. So do preemptible
 jobs, unless *--grace* and the lead of *--signal* add up to more than a minute. The waiting job
 reserves no machine on which a service or a session without a time limit is
 in its way. Each person with less usage can start one task ahead of it. Queue

@@ -251,6 +251,23 @@ TEST_CASE("a preemptible job that is slow to stop stays off reserved cards") {
   }
 }
 
+TEST_CASE("a job uses reserved cards only if its grace period ends in time too") {
+  for (const int grace : {30, 31}) {
+    Scene scene;
+    scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
+    scene.add(machine(8, {24, 24}));
+    const JobId running = scene.submit(with_limit(seconds(60), for_cards(1)));
+    scene.pass();
+    scene.start(running);
+    scene.submit(for_cards(2));
+    JobDescription job = with_limit(seconds(30), for_cards(1));
+    job.spec.stop->emplace().grace = seconds(grace);
+    const JobId filler = scene.submit(job);
+    scene.pass();
+    CHECK(scene.waits(filler) == (grace > 30));
+  }
+}
+
 TEST_CASE("a holder with data on the worker admits the first preemptible job") {
   Scene scene;
   scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});

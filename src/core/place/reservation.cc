@@ -1,7 +1,6 @@
 #include "core/place/reservation.h"
 
 #include <algorithm>
-#include <limits>
 #include <map>
 #include <tuple>
 #include <vector>
@@ -130,15 +129,12 @@ Reservation::Reservation(const ClusterState& state, const QueuePlace& job, const
 bool Reservation::can_preempt(const JobDescription& job) const {
   const StopOptions* stop = job.spec.stop->get();
   return *job.preemptible && preempts_ &&
-         (stop == nullptr || stop->lead.count_ms + stop->grace.value_or(Duration{}).count_ms <=
-                                 max_stop_time.count_ms);
+         (stop == nullptr ||
+          stop->lead.count_ms + requested_grace(job.spec).count_ms <= max_stop_time.count_ms);
 }
 
-bool Reservation::lets_end_before(const std::optional<Duration>& time_limit, Instant now) const {
-  if (!time_limit || !free_by_) return false;
-  constexpr std::int64_t latest = std::numeric_limits<std::int64_t>::max();
-  if (now.since_epoch_ms > latest - time_limit->count_ms) return false;
-  return now + *time_limit <= *free_by_;
+bool Reservation::lets_end_before(const JobSpec& job, Instant now) const {
+  return job.time_limit && free_by_ && *job.time_limit <= *free_by_ - (now + requested_grace(job));
 }
 
 bool Reservation::lets_beside(JobId job, const Allocation& allocation, Instant now) {

@@ -10,8 +10,13 @@
 
 namespace gpl {
 
+/// The job's own --grace, or zero. A job that asks for a grace period is expected to use it.
+inline Duration requested_grace(const JobSpec& spec) {
+  return *spec.stop ? (*spec.stop)->grace.value_or(Duration{}) : Duration{};
+}
+
 /// A peer that is kept for a waiting job, the holder. A later job may start there if it fits beside
-/// the holder, if its time limit ends first, or if the holder can preempt it.
+/// the holder, if its time limit and grace period end first, or if the holder can preempt it.
 class Reservation {
  public:
   /// The time that is allowed for a preempted job to stop.
@@ -26,7 +31,7 @@ class Reservation {
   /// Whether the holder can preempt this job within `max_stop_time`. It may then use all that is
   /// reserved.
   bool can_preempt(const JobDescription& job) const;
-  bool lets_end_before(const std::optional<Duration>& time_limit, Instant now) const;
+  bool lets_end_before(const JobSpec& job, Instant now) const;
   /// Calls `judge` once.
   bool lets_beside(JobId job, const Allocation& allocation, Instant now);
   /// Records the assignment of a later job.

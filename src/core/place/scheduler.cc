@@ -120,7 +120,7 @@ bool Newcomer::lets(std::size_t number, const Allocation& allocation) {
 bool Newcomer::lets_now(const QueuePlace& job, const Requirement& asked, const Fit& fit, Room& room,
                         const Allocation& allocation) {
   Reservation reservation(state_, job, asked, room.peer(), room.view(), fit.free_by);
-  if (reservation.lets_end_before(description_.spec.time_limit, now_)) return true;
+  if (reservation.lets_end_before(description_.spec, now_)) return true;
   for (const command::Placing& placing : placings_) {
     if (placing.peer == room.peer()) reservation.note(state_.next_job(), placing.allocation);
   }

@@ -284,7 +284,7 @@ bool PassAtWork::lets(Wish& wish, std::size_t room, const JobRecord& job) {
   if (blocks_own_service(job, search_.rooms()[room], *wish.seen[room].allocation)) return false;
   Reservation* reservation = reservation_of(search_.rooms()[room].peer());
   if (reservation == nullptr || reservation->can_preempt(*job.description)) return true;
-  if (reservation->lets_end_before(job.description->spec.time_limit, now_)) return true;
+  if (reservation->lets_end_before(job.description->spec, now_)) return true;
   Wish::Seen& seen = wish.seen[room];
   if (seen.not_beside) return false;
   search_.count_check();
@@ -297,8 +297,8 @@ bool PassAtWork::admits(const JobRecord& job, std::size_t number, const Allocati
   if (refuses(job, number, true) || blocks_own_service(job, room, allocation)) return false;
   Reservation* reservation = reservation_of(room.peer());
   // The jobs that it preempts need time to stop.
-  if (reservation == nullptr || reservation->lets_end_before(job.description->spec.time_limit,
-                                                             now_ + Reservation::max_stop_time))
+  if (reservation == nullptr ||
+      reservation->lets_end_before(job.description->spec, now_ + Reservation::max_stop_time))
     return true;
   search_.count_check();
   return reservation->lets_beside(job.id, allocation, now_);

@@ -5,6 +5,7 @@
 #include <set>
 #include <string_view>
 
+#include "core/place/reservation.h"
 #include "core/place/room.h"
 #include "core/state/next_step.h"
 #include "gpl/core/environment_builds.h"
@@ -100,13 +101,11 @@ class Timetable {
     std::uint32_t earlier_attempts = 0;
   };
 
-  /// A job that asks for a grace period is expected to use it.
   static Instant end_after(const JobRecord& job, Instant start) {
     const JobSpec& spec = job.description->spec;
     if (!spec.time_limit || *spec.time_limit >= longest_duration || is_service(*job.description))
       return unlimited;
-    return start + *spec.time_limit +
-           (*spec.stop ? (*spec.stop)->grace.value_or(Duration{}) : Duration{});
+    return start + *spec.time_limit + requested_grace(spec);
   }
 
   Instant latest_end(const PlacedTasks& placed) const {
