@@ -147,7 +147,7 @@ def test_a_conda_environment_behind_a_virtual_one_is_sent_for_its_programs(lapto
     by_path = laptop("run", "--", f"{root}/bin/python", "-c", "import thing", text=True)
     assert by_path.returncode == 127 and "which is not sent" in by_path.stderr
     laptop.env["PATH"] = f"{root}/bin:{laptop.env['PATH']}"
-    assert "that of VIRTUAL_ENV" in succeeds(laptop, "run", "--needs", "uname", "--", "python", "-V").stderr
+    assert "that of VIRTUAL_ENV" in succeeds(laptop, "run", "-q", "--needs", "uname", "--", "python", "-V").stderr
 
 
 def test_a_program_of_a_further_conda_environment_gets_a_warning(laptop):
