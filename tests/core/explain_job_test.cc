@@ -166,6 +166,40 @@ TEST_CASE("a GPU job that lacks only a CPU is listed as waiting for that") {
   CHECK(why_it_waits(scene.state, job, scene.now()).text == "waiting for 1 CPU on lab1");
 }
 
+TEST_CASE("parents that hold the GPUs for each other's children are named") {
+  Explained scene({machine(8, {24, 24})});
+  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
+  JobDescription first = for_cards(1);
+  JobDescription second = first;
+  first.parent = scene.run(for_cards(1), PeerId{1}, a_card(0));
+  second.parent = scene.run(for_cards(1), PeerId{1}, a_card(1));
+  const JobId child = scene.submit(second);
+  CHECK(scene.of(child).explanation.blocking_job.is_default());
+  scene.submit(first);
+  CHECK(scene.headline(child).starts_with("waiting: it was submitted from job 2, and the GPUs"));
+}
+
+TEST_CASE("an array is named once it has a queued child for each running task") {
+  Explained scene({machine(8, {24, 24})});
+  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
+  JobDescription nested = for_cards(1);
+  nested.parent = scene.submit(array_of(2, for_cards(1)));
+  scene.pass();
+  const JobId child = scene.submit(nested);
+  CHECK(scene.of(child).explanation.blocking_job.is_default());
+  scene.submit(nested);
+  CHECK(scene.headline(child).starts_with("waiting: it was submitted from job 1, and the GPUs"));
+}
+
+TEST_CASE("a time limit is no bound on the wait for a job with its own grace period") {
+  Explained scene({machine(8, {24})});
+  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
+  JobDescription slow = with_limit(seconds(60), for_cards(1));
+  slow.spec.stop->emplace().grace = seconds(600);
+  scene.run(slow, PeerId{1}, a_card());
+  CHECK(scene.headline(scene.submit(for_cards(1))).find("at most") == std::string::npos);
+}
+
 TEST_CASE("a parent is named only while no other machine could run its child") {
   Explained scene({machine(8, {24})});
   scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
@@ -212,17 +246,24 @@ TEST_CASE("a job that runs is told where and since when") {
   CHECK(scene.headline(job) == "running on lab1 for 3m, being cancelled");
 }
 
-TEST_CASE("an assigned job names the other cluster that has locked its card") {
+TEST_CASE("an assigned job names the holder that has since locked its card") {
   Explained scene;
   scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
-  PeerOffer offer = machine(8, {24});
+  PeerOffer offer = machine(8, {24, 24, 24});
   const PeerId peer = scene.add(offer);
   const JobId job = scene.submit(for_cards(1));
+  const JobId array = scene.submit(array_of(2, for_cards(1)));
   scene.pass();
-  offer.accelerators[0].foreign_holds->emplace_back().holder = "job 7 in another cluster";
+  for (const std::size_t card : {0U, 2U}) {
+    DeviceHold& lock = offer.accelerators[card].foreign_holds->emplace_back();
+    lock.index = offer.accelerators[card].index;
+    lock.holder = "local job 7";
+  }
   scene.report(peer, offer);
-  CHECK(scene.headline(job) ==
-        "waiting on lab1 for cuda:0, which is in use by job 7 in another cluster");
+  CHECK(scene.headline(job) == "waiting on lab1 for cuda:0, which is in use by local job 7");
+  CHECK(
+      scene.headline(array) ==
+      "2 tasks running on lab1; one is waiting on lab1 for cuda:2, which is in use by local job 7");
 }
 
 TEST_CASE("where a job runs is told as doubtful while its peer is out of reach") {

@@ -1,6 +1,7 @@
 // Finds the job that keeps another one waiting: the holder of a reservation, or its own parent.
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <string_view>
 
@@ -53,9 +54,21 @@ std::optional<BlockingJob> find_reserving_job(const ClusterState& state, const J
                                            " are reserved for " + name_of_job(*holders.begin())};
 }
 
+namespace {
+
+using GpuHolders = std::vector<const PlacedTasks*>;
+/// For each job, the number of jobs that it has submitted and that wait for GPUs.
+using QueuedChildren = std::map<JobId, std::uint64_t>;
+
+bool is_queued_gpu_child(const JobRecord& job) {
+  const JobDescription& description = *job.description;
+  return !description.parent.is_default() && description.requirement.gpus > 0 &&
+         !description.spec.calls && job.under_way_count == 0;
+}
+
 /// The assignments with GPUs of the job's parent, its parent, and so on.
-static std::vector<const PlacedTasks*> gpu_holding_ancestors(const ClusterState& state,
-                                                             const JobRecord& job) {
+GpuHolders gpu_holding_ancestors(const ClusterState& state, const JobRecord& job,
+                                 const QueuedChildren& children = {}) {
   constexpr int max_depth = 16;
   std::vector<const PlacedTasks*> found;
   const JobRecord* child = &job;
@@ -64,7 +77,9 @@ static std::vector<const PlacedTasks*> gpu_holding_ancestors(const ClusterState&
     if (parent == nullptr || parent->id >= child->id) break;
     child = parent;
     // It is unknown which task submitted the job. The others may end and free their GPUs.
-    if (std::holds_alternative<Array>(parent->description->shape) && parent->under_way_count > 1)
+    const auto queued = children.find(parent->id);
+    if (std::holds_alternative<Array>(parent->description->shape) &&
+        parent->under_way_count > (queued == children.end() ? 1 : queued->second))
       continue;
     for (const AttemptId id : state.placed_of(parent->id))
       if (const PlacedTasks* placed = state.find_placed(id); !placed->allocation.devices.empty())
@@ -73,13 +88,71 @@ static std::vector<const PlacedTasks*> gpu_holding_ancestors(const ClusterState&
   return found;
 }
 
+/// Returns one of `own` if the job has no place while those and `others` keep their GPUs.
+std::optional<JobId> find_holding_ancestor(const ClusterState& state, const JobRecord& job,
+                                           const GpuHolders& own, const GpuHolders& others,
+                                           Instant now) {
+  if (own.empty()) return std::nullopt;
+  const Requirement asked = asked_in_cluster(job.description->requirement);
+  std::uint32_t missing = least_peers(job.description->shape);
+  std::optional<JobId> holder;
+  for (Room& room : open_rooms(state, {})) {
+    PeerView view = emptied(room.view());
+    if (refuses_permanently(job.refused_by, room.peer()) || !judge(asked, view, now).fits())
+      continue;
+    std::optional<JobId> ancestor;
+    for (const GpuHolders* group : {&own, &others})
+      for (const PlacedTasks* placed : *group) {
+        if (placed->peer != room.peer()) continue;
+        hold(view, placed->job, {0, 0, placed->allocation.devices, ""});
+        if (group == &own && !ancestor) ancestor = placed->job;
+      }
+    if (judge(asked, view, now).fits()) {
+      if (--missing == 0) return std::nullopt;
+    } else if (ancestor) {
+      holder = ancestor;
+    }
+  }
+  return holder && !wait_for_pool(state, job, now) ? holder : std::nullopt;
+}
+
+/// Finds parents that keep the GPUs from each other's children.
+std::optional<BlockingJob> find_blocking_parents(const ClusterState& state, const JobRecord& job,
+                                                 Instant now) {
+  constexpr std::size_t max_examined_jobs = 1024;
+  // A listing explains many jobs, and most parents have ended or hold no GPU.
+  const QueuedChildren any_number = {{*job.description->parent, ~std::uint64_t{0}}};
+  if (gpu_holding_ancestors(state, job, any_number).empty()) return std::nullopt;
+  std::vector<const JobRecord*> queued = {&job};
+  for (const JobId id : queue_order(state, now, max_examined_jobs))
+    if (id != job.id && is_queued_gpu_child(*state.find_job(id)))
+      queued.push_back(state.find_job(id));
+  QueuedChildren children;
+  std::vector<const JobRecord*> one_of_each;
+  for (const JobRecord* child : queued)
+    if (++children[*child->description->parent] == 1) one_of_each.push_back(child);
+  const GpuHolders own = gpu_holding_ancestors(state, job, children);
+  std::set<const PlacedTasks*> seen(own.begin(), own.end());
+  GpuHolders others;
+  for (const JobRecord* child : one_of_each)
+    for (const PlacedTasks* placed : gpu_holding_ancestors(state, *child, children))
+      if (seen.insert(placed).second) others.push_back(placed);
+  const std::optional<JobId> holder = find_holding_ancestor(state, job, own, others, now);
+  if (!holder) return std::nullopt;
+  return BlockingJob{*holder,
+                     "it was submitted from " + name_of_job(*holder) +
+                         ", and the GPUs that it needs are all held by tasks that have "
+                         "submitted queued jobs. If they wait for those, none can finish: "
+                         "run the commands directly there, or submit them without waiting"};
+}
+
+}  // namespace
+
 std::optional<BlockingJob> find_blocking_parent(const ClusterState& state, const JobRecord& job,
                                                 Instant now) {
   const JobDescription& description = *job.description;
-  if (description.requirement.gpus == 0 || description.spec.calls || job.under_way_count > 0)
-    return std::nullopt;
-  const std::vector<const PlacedTasks*> ancestors = gpu_holding_ancestors(state, job);
-  if (ancestors.empty()) return std::nullopt;
+  if (!is_queued_gpu_child(job)) return std::nullopt;
+  const GpuHolders ancestors = gpu_holding_ancestors(state, job);
   const auto blocked_by = [](JobId parent, const char* what) {
     return BlockingJob{parent, "it was submitted from " + name_of_job(parent) + ", which holds " +
                                    what + " that it needs. If " + name_of_job(parent) +
@@ -98,22 +171,9 @@ std::optional<BlockingJob> find_blocking_parent(const ClusterState& state, const
         !fits_caps(caps, used, demand_of(description)))
       return blocked_by(parent.id, "the GPU quota");
   }
-  const Requirement asked = asked_in_cluster(description.requirement);
-  std::uint32_t missing = least_peers(description.shape);
-  std::optional<JobId> holder;
-  for (Room& room : open_rooms(state, {})) {
-    PeerView view = emptied(room.view());
-    bool fits = !refuses_permanently(job.refused_by, room.peer()) && judge(asked, view, now).fits();
-    for (const PlacedTasks* placed : ancestors) {
-      if (!fits || placed->peer != room.peer()) continue;
-      hold(view, placed->job, {0, 0, placed->allocation.devices, ""});
-      fits = judge(asked, view, now).fits();
-      if (!fits) holder = placed->job;
-    }
-    if (fits && --missing == 0) return std::nullopt;
-  }
-  if (!holder || wait_for_pool(state, job, now)) return std::nullopt;
-  return blocked_by(*holder, "a GPU");
+  if (const std::optional<JobId> holder = find_holding_ancestor(state, job, ancestors, {}, now))
+    return blocked_by(*holder, "a GPU");
+  return find_blocking_parents(state, job, now);
 }
 
 }  // namespace gpl

@@ -9,6 +9,7 @@
 #include "core/place/card_fitness.h"
 #include "core/place/data_search.h"
 #include "core/place/explanation_parts.h"
+#include "core/place/reservation.h"
 #include "core/place/steering.h"
 #include "gpl/core/call_grants.h"
 #include "gpl/core/environment_builds.h"
@@ -65,9 +66,11 @@ std::string format_stop_cause(const JobRecord& job, const PlacedTasks& placed) {
   return *placed.is_preempted ? "being preempted" : "stopping because another node failed";
 }
 
-std::string starting_headline(const PeerOffer& offer, const Allocation& allocation) {
-  const DeviceHold* lock = find_foreign_obstacle(offer, allocation);
-  if (lock == nullptr) return "starting on " + offer.name;
+/// Returns "" unless another cluster or a local run has locked a card since the assignment.
+std::string format_card_wait(const ClusterState& state, const PlacedTasks& placed) {
+  const PeerOffer& offer = state.find_peer(placed.peer)->offer;
+  const DeviceHold* lock = placed.begun ? nullptr : find_foreign_obstacle(offer, placed.allocation);
+  if (lock == nullptr) return "";
   return "waiting on " + offer.name + " for " + device_id(lock->kind, lock->index) +
          ", which is in use by " + lock->holder;
 }
@@ -77,9 +80,10 @@ std::string running_headline(const ClusterState& state, const JobRecord& job, In
   if (job.under_way_count == 1 && all.size() == 1) {
     const PlacedTasks& placed = *state.find_placed(all.front());
     const PeerRecord& peer = *state.find_peer(placed.peer);
-    std::string text = !placed.begun ? starting_headline(peer.offer, placed.allocation)
+    std::string text = !placed.begun ? "starting on " + peer.offer.name
                                      : "running on " + peer.offer.name + " for " +
                                            format_short(now - placed.begun->at);
+    if (std::string wait = format_card_wait(state, placed); !wait.empty()) text = std::move(wait);
     if (*placed.freed)
       text += ", saving results";
     else if (!placed.cancelled.empty())
@@ -91,12 +95,16 @@ std::string running_headline(const ClusterState& state, const JobRecord& job, In
     return text + doubt_about(peer, now);
   }
   std::set<PeerId> peers;
-  for (const AttemptId id : all) peers.insert(state.find_placed(id)->peer);
+  std::string wait;
+  for (const AttemptId id : all) {
+    peers.insert(state.find_placed(id)->peer);
+    if (wait.empty()) wait = format_card_wait(state, *state.find_placed(id));
+  }
   std::vector<std::string> names;
   names.reserve(peers.size());
   for (const PeerId peer : peers) names.push_back(state.find_peer(peer)->offer.name);
   return counted(all.size(), is_gang(*job.description) ? "node" : "task") + " running on " +
-         some_of(std::move(names));
+         some_of(std::move(names)) + (wait.empty() ? "" : "; one is " + wait);
 }
 
 std::string blocked_headline(const ClusterState& state, const JobRecord& job) {
@@ -148,13 +156,25 @@ std::optional<Instant> held_since(const PeerAnswer& answer, const std::vector<Pe
   return since;
 }
 
-std::string job_headline(const PeerAnswer& answer, const std::vector<PeerView>& views,
-                         bool is_first, Instant now) {
+/// Time limits do not bound the wait for a job that has its own grace period.
+bool has_job_with_grace(const ClusterState& state, const std::string& peer_name) {
+  for (const PeerId peer : state.peers())
+    if (state.find_peer(peer)->offer.name == peer_name)
+      for (const AttemptId id : state.placed_on(peer))
+        if (requested_grace(state.find_job(state.find_placed(id)->job)->description->spec) >
+            Duration{})
+          return true;
+  return false;
+}
+
+std::string job_headline(const ClusterState& state, const PeerAnswer& answer,
+                         const std::vector<PeerView>& views, bool is_first, Instant now) {
   std::vector<std::string> parts;
   const auto since = held_since(answer, views);
   if (since && !has(answer, ReasonCode::gpu_unusable))
     parts.push_back("running " + format_short(now - *since));
-  if (is_first && answer.fit.free_by && *answer.fit.free_by > now)
+  if (is_first && answer.fit.free_by && *answer.fit.free_by > now &&
+      !has_job_with_grace(state, answer.peer))
     parts.push_back("at most " + format_short(*answer.fit.free_by - now) + " more");
   const std::string times = joined(parts, ", ");
   return waiting_words(answer) + (times.empty() ? "" : " (" + times + ")");
@@ -265,8 +285,9 @@ void explain_waiting(const ClusterState& state, const JobRecord& job,
   } else if (is_gang(*job.description)) {
     explanation.headline += words_in_front(in_front);
   } else if (explanation.verdict == Verdict::waiting) {
-    explanation.headline = job_headline(*soonest(explanation.peers), views, in_front == 0, now) +
-                           words_in_front(in_front);
+    explanation.headline =
+        job_headline(state, *soonest(explanation.peers), views, in_front == 0, now) +
+        words_in_front(in_front);
   }
 }
 
