@@ -21,8 +21,8 @@ ended.
 	many jobs are ahead. It also names a person who goes first by fair share
 	(*gpl-usage*(1)), or the cap that the job would exceed (*gpl-quota*(1)).
 	If free resources are reserved for another job, it names that job. It also reports
-	when the job that submitted this one holds the GPUs that it needs, alone or with other
-	tasks that have submitted queued jobs.
+	when the job that submitted this one holds the GPUs that it needs, alone or with the
+	parents of other queued jobs.
 
 *never*
 	No known peer could run the job, even when idle.

@@ -176,7 +176,19 @@ TEST_CASE("parents that hold the GPUs for each other's children are named") {
   const JobId child = scene.submit(second);
   CHECK(scene.of(child).explanation.blocking_job.is_default());
   scene.submit(first);
-  CHECK(scene.headline(child).starts_with("waiting: it was submitted from job 2, and the GPUs"));
+  CHECK(scene.headline(child).starts_with("waiting: it was submitted from job 2, and parents"));
+}
+
+TEST_CASE("parents are not named if one of their children will start") {
+  Explained scene({machine(8, {24, 24, 24})});
+  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
+  JobDescription large = for_cards(2);
+  JobDescription small = for_cards(1);
+  large.parent = scene.run(for_cards(1), PeerId{1}, a_card(0));
+  small.parent = scene.run(for_cards(1), PeerId{1}, a_card(1));
+  scene.run(for_cards(1), PeerId{1}, a_card(2));
+  scene.submit(small);
+  CHECK(scene.of(scene.submit(large)).explanation.blocking_job.is_default());
 }
 
 TEST_CASE("an array is named once it has a queued child for each running task") {
@@ -188,16 +200,16 @@ TEST_CASE("an array is named once it has a queued child for each running task") 
   const JobId child = scene.submit(nested);
   CHECK(scene.of(child).explanation.blocking_job.is_default());
   scene.submit(nested);
-  CHECK(scene.headline(child).starts_with("waiting: it was submitted from job 1, and the GPUs"));
+  CHECK(scene.headline(child).starts_with("waiting: it was submitted from job 1, and parents"));
 }
 
-TEST_CASE("a time limit is no bound on the wait for a job with its own grace period") {
+TEST_CASE("the longest wait includes the running job's own grace period") {
   Explained scene({machine(8, {24})});
   scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
   JobDescription slow = with_limit(seconds(60), for_cards(1));
   slow.spec.stop->emplace().grace = seconds(600);
   scene.run(slow, PeerId{1}, a_card());
-  CHECK(scene.headline(scene.submit(for_cards(1))).find("at most") == std::string::npos);
+  CHECK(scene.headline(scene.submit(for_cards(1))).ends_with("at most 11m more)"));
 }
 
 TEST_CASE("a parent is named only while no other machine could run its child") {
@@ -261,9 +273,9 @@ TEST_CASE("an assigned job names the holder that has since locked its card") {
   }
   scene.report(peer, offer);
   CHECK(scene.headline(job) == "waiting on lab1 for cuda:0, which is in use by local job 7");
-  CHECK(
-      scene.headline(array) ==
-      "2 tasks running on lab1; one is waiting on lab1 for cuda:2, which is in use by local job 7");
+  CHECK(scene.headline(array) ==
+        "2 tasks running on lab1; at least one is waiting on lab1 for cuda:2, which is in use by "
+        "local job 7");
 }
 
 TEST_CASE("where a job runs is told as doubtful while its peer is out of reach") {

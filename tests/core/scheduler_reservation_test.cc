@@ -252,11 +252,13 @@ TEST_CASE("a preemptible job that is slow to stop stays off reserved cards") {
 }
 
 TEST_CASE("a job uses reserved cards only if its grace period ends in time too") {
-  for (const int grace : {30, 31}) {
+  for (const int grace : {90, 91}) {
     Scene scene;
     scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
     scene.add(machine(8, {24, 24}));
-    const JobId running = scene.submit(with_limit(seconds(60), for_cards(1)));
+    JobDescription first = with_limit(seconds(60), for_cards(1));
+    first.spec.stop->emplace().grace = seconds(60);
+    const JobId running = scene.submit(first);
     scene.pass();
     scene.start(running);
     scene.submit(for_cards(2));
@@ -264,7 +266,7 @@ TEST_CASE("a job uses reserved cards only if its grace period ends in time too")
     job.spec.stop->emplace().grace = seconds(grace);
     const JobId filler = scene.submit(job);
     scene.pass();
-    CHECK(scene.waits(filler) == (grace > 30));
+    CHECK(scene.waits(filler) == (grace > 90));
   }
 }
 

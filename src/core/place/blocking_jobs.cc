@@ -4,6 +4,7 @@
 #include <map>
 #include <set>
 #include <string_view>
+#include <utility>
 
 #include "core/place/explanation_parts.h"
 #include "core/place/quota_ledger.h"
@@ -88,62 +89,53 @@ GpuHolders gpu_holding_ancestors(const ClusterState& state, const JobRecord& job
   return found;
 }
 
-/// Returns one of `own` if the job has no place while those and `others` keep their GPUs.
-std::optional<JobId> find_holding_ancestor(const ClusterState& state, const JobRecord& job,
-                                           const GpuHolders& own, const GpuHolders& others,
-                                           Instant now) {
-  if (own.empty()) return std::nullopt;
+/// Returns one of `holders` if the job has no place while they keep their GPUs.
+std::optional<JobId> find_holder_in_way(const ClusterState& state, const JobRecord& job,
+                                        const GpuHolders& holders, Instant now) {
+  if (holders.empty()) return std::nullopt;
   const Requirement asked = asked_in_cluster(job.description->requirement);
   std::uint32_t missing = least_peers(job.description->shape);
   std::optional<JobId> holder;
   for (Room& room : open_rooms(state, {})) {
     PeerView view = emptied(room.view());
-    if (refuses_permanently(job.refused_by, room.peer()) || !judge(asked, view, now).fits())
-      continue;
-    std::optional<JobId> ancestor;
-    for (const GpuHolders* group : {&own, &others})
-      for (const PlacedTasks* placed : *group) {
-        if (placed->peer != room.peer()) continue;
-        hold(view, placed->job, {0, 0, placed->allocation.devices, ""});
-        if (group == &own && !ancestor) ancestor = placed->job;
-      }
-    if (judge(asked, view, now).fits()) {
-      if (--missing == 0) return std::nullopt;
-    } else if (ancestor) {
-      holder = ancestor;
+    bool fits = !refuses_permanently(job.refused_by, room.peer()) && judge(asked, view, now).fits();
+    for (const PlacedTasks* placed : holders) {
+      if (!fits || placed->peer != room.peer()) continue;
+      hold(view, placed->job, {0, 0, placed->allocation.devices, ""});
+      fits = judge(asked, view, now).fits();
+      if (!fits) holder = placed->job;
     }
+    if (fits && --missing == 0) return std::nullopt;
   }
   return holder && !wait_for_pool(state, job, now) ? holder : std::nullopt;
 }
 
-/// Finds parents that keep the GPUs from each other's children.
-std::optional<BlockingJob> find_blocking_parents(const ClusterState& state, const JobRecord& job,
-                                                 Instant now) {
-  constexpr std::size_t max_examined_jobs = 1024;
-  // A listing explains many jobs, and most parents have ended or hold no GPU.
-  const QueuedChildren any_number = {{*job.description->parent, ~std::uint64_t{0}}};
-  if (gpu_holding_ancestors(state, job, any_number).empty()) return std::nullopt;
-  std::vector<const JobRecord*> queued = {&job};
-  for (const JobId id : queue_order(state, now, max_examined_jobs))
-    if (id != job.id && is_queued_gpu_child(*state.find_job(id)))
-      queued.push_back(state.find_job(id));
-  QueuedChildren children;
-  std::vector<const JobRecord*> one_of_each;
-  for (const JobRecord* child : queued)
-    if (++children[*child->description->parent] == 1) one_of_each.push_back(child);
-  const GpuHolders own = gpu_holding_ancestors(state, job, children);
-  std::set<const PlacedTasks*> seen(own.begin(), own.end());
-  GpuHolders others;
-  for (const JobRecord* child : one_of_each)
-    for (const PlacedTasks* placed : gpu_holding_ancestors(state, *child, children))
-      if (seen.insert(placed).second) others.push_back(placed);
-  const std::optional<JobId> holder = find_holding_ancestor(state, job, own, others, now);
-  if (!holder) return std::nullopt;
-  return BlockingJob{*holder,
-                     "it was submitted from " + name_of_job(*holder) +
-                         ", and the GPUs that it needs are all held by tasks that have "
-                         "submitted queued jobs. If they wait for those, none can finish: "
-                         "run the commands directly there, or submit them without waiting"};
+/// Whether the job is one of several children whose parents keep the GPUs from all of them.
+bool is_blocked_by_parents(const ClusterState& state, const JobRecord& job, Instant now) {
+  constexpr std::size_t max_scanned_jobs = 1024;
+  constexpr std::size_t max_examined_children = 64;
+  QueuedChildren children = {{*job.description->parent, 1}};
+  std::vector<const JobRecord*> blocked = {&job};  // one child of each parent
+  for (const JobId id : queue_order(state, now, max_scanned_jobs))
+    if (const JobRecord* other = state.find_job(id); id != job.id && is_queued_gpu_child(*other) &&
+                                                     ++children[*other->description->parent] == 1 &&
+                                                     blocked.size() < max_examined_children)
+      blocked.push_back(other);
+  if (gpu_holding_ancestors(state, job, children).empty()) return false;
+  // A child that has a place lets its parent end, which may give the others a place too.
+  for (std::size_t before = 0; std::exchange(before, blocked.size()) != blocked.size();) {
+    GpuHolders holders;
+    std::set<const PlacedTasks*> seen;
+    for (const JobRecord* child : blocked)
+      for (const PlacedTasks* placed : gpu_holding_ancestors(state, *child, children))
+        if (seen.insert(placed).second) holders.push_back(placed);
+    const auto has_place = [&](const JobRecord* child) {
+      return !find_holder_in_way(state, *child, holders, now);
+    };
+    if (has_place(&job)) return false;
+    blocked.erase(std::remove_if(blocked.begin() + 1, blocked.end(), has_place), blocked.end());
+  }
+  return true;
 }
 
 }  // namespace
@@ -171,9 +163,14 @@ std::optional<BlockingJob> find_blocking_parent(const ClusterState& state, const
         !fits_caps(caps, used, demand_of(description)))
       return blocked_by(parent.id, "the GPU quota");
   }
-  if (const std::optional<JobId> holder = find_holding_ancestor(state, job, ancestors, {}, now))
+  if (const std::optional<JobId> holder = find_holder_in_way(state, job, ancestors, now))
     return blocked_by(*holder, "a GPU");
-  return find_blocking_parents(state, job, now);
+  if (!is_blocked_by_parents(state, job, now)) return std::nullopt;
+  return BlockingJob{*description.parent,
+                     "it was submitted from " + name_of_job(*description.parent) +
+                         ", and parents of queued jobs hold every GPU that it could use. If all "
+                         "their tasks wait for their jobs, none can finish: run such commands "
+                         "directly, or submit them without waiting"};
 }
 
 }  // namespace gpl

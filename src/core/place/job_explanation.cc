@@ -9,7 +9,6 @@
 #include "core/place/card_fitness.h"
 #include "core/place/data_search.h"
 #include "core/place/explanation_parts.h"
-#include "core/place/reservation.h"
 #include "core/place/steering.h"
 #include "gpl/core/call_grants.h"
 #include "gpl/core/environment_builds.h"
@@ -104,7 +103,7 @@ std::string running_headline(const ClusterState& state, const JobRecord& job, In
   names.reserve(peers.size());
   for (const PeerId peer : peers) names.push_back(state.find_peer(peer)->offer.name);
   return counted(all.size(), is_gang(*job.description) ? "node" : "task") + " running on " +
-         some_of(std::move(names)) + (wait.empty() ? "" : "; one is " + wait);
+         some_of(std::move(names)) + (wait.empty() ? "" : "; at least one is " + wait);
 }
 
 std::string blocked_headline(const ClusterState& state, const JobRecord& job) {
@@ -156,25 +155,13 @@ std::optional<Instant> held_since(const PeerAnswer& answer, const std::vector<Pe
   return since;
 }
 
-/// Time limits do not bound the wait for a job that has its own grace period.
-bool has_job_with_grace(const ClusterState& state, const std::string& peer_name) {
-  for (const PeerId peer : state.peers())
-    if (state.find_peer(peer)->offer.name == peer_name)
-      for (const AttemptId id : state.placed_on(peer))
-        if (requested_grace(state.find_job(state.find_placed(id)->job)->description->spec) >
-            Duration{})
-          return true;
-  return false;
-}
-
-std::string job_headline(const ClusterState& state, const PeerAnswer& answer,
-                         const std::vector<PeerView>& views, bool is_first, Instant now) {
+std::string job_headline(const PeerAnswer& answer, const std::vector<PeerView>& views,
+                         bool is_first, Instant now) {
   std::vector<std::string> parts;
   const auto since = held_since(answer, views);
   if (since && !has(answer, ReasonCode::gpu_unusable))
     parts.push_back("running " + format_short(now - *since));
-  if (is_first && answer.fit.free_by && *answer.fit.free_by > now &&
-      !has_job_with_grace(state, answer.peer))
+  if (is_first && answer.fit.free_by && *answer.fit.free_by > now)
     parts.push_back("at most " + format_short(*answer.fit.free_by - now) + " more");
   const std::string times = joined(parts, ", ");
   return waiting_words(answer) + (times.empty() ? "" : " (" + times + ")");
@@ -285,9 +272,8 @@ void explain_waiting(const ClusterState& state, const JobRecord& job,
   } else if (is_gang(*job.description)) {
     explanation.headline += words_in_front(in_front);
   } else if (explanation.verdict == Verdict::waiting) {
-    explanation.headline =
-        job_headline(state, *soonest(explanation.peers), views, in_front == 0, now) +
-        words_in_front(in_front);
+    explanation.headline = job_headline(*soonest(explanation.peers), views, in_front == 0, now) +
+                           words_in_front(in_front);
   }
 }
 

@@ -5,6 +5,7 @@
 #include <tuple>
 #include <vector>
 
+#include "core/job/requested_grace.h"
 #include "core/place/fragmentation.h"
 #include "core/place/scheduler_pass.h"
 #include "core/state/state_change.h"

@@ -10,11 +10,6 @@
 
 namespace gpl {
 
-/// The job's own --grace, or zero. A job that asks for a grace period is expected to use it.
-inline Duration requested_grace(const JobSpec& spec) {
-  return *spec.stop ? (*spec.stop)->grace.value_or(Duration{}) : Duration{};
-}
-
 /// A peer that is kept for a waiting job, the holder. A later job may start there if it fits beside
 /// the holder, if its time limit and grace period end first, or if the holder can preempt it.
 class Reservation {

@@ -5,7 +5,7 @@
 #include <set>
 #include <string_view>
 
-#include "core/place/reservation.h"
+#include "core/job/requested_grace.h"
 #include "core/place/room.h"
 #include "core/state/next_step.h"
 #include "gpl/core/environment_builds.h"

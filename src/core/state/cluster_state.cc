@@ -12,6 +12,7 @@
 #include <variant>
 #include <vector>
 
+#include "core/job/requested_grace.h"
 #include "core/pool/pool_change.h"
 #include "core/roster/roster_change.h"
 #include "core/state/account_change.h"
@@ -336,12 +337,14 @@ void for_each_run(const PartedTable<Run>& table, JobId job, F&& f) {
 // is not known.
 std::optional<Instant> ends_by(const State& state, AttemptId id) {
   const PlacedTasks& placed = *state.placed.find(id);
-  const auto& limit = state.jobs.find(placed.job)->description->spec.time_limit;
+  const JobSpec& spec = state.jobs.find(placed.job)->description->spec;
+  const auto& limit = spec.time_limit;
   const bool is_last = placed.tasks.size() == 1 && placed.tasks.front().count() == 1;
   if (!is_last || !placed.begun || !limit) return std::nullopt;
   constexpr std::int64_t latest = std::numeric_limits<std::int64_t>::max();
-  if (placed.begun->at.since_epoch_ms > latest - limit->count_ms) return std::nullopt;
-  return placed.begun->at + *limit;
+  const Instant from = placed.begun->at + requested_grace(spec);
+  if (from.since_epoch_ms > latest - limit->count_ms) return std::nullopt;
+  return from + *limit;
 }
 
 }  // namespace
