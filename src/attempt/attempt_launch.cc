@@ -331,7 +331,11 @@ DeviceTry choose_devices(AttemptOrder& order, const AttemptSite& site, const Dev
   const Requirement& asked = order.description.requirement;
   PeerView here = view_of(site.offer);
   here.reported_at = posix::wall_clock();
-  here.holds = ledger.obstacles(here.accelerators, keeper_directory_of(site));
+  const std::vector<DeviceHold> current =
+      ledger.obstacles(here.accelerators, keeper_directory_of(site));
+  here.holds = current;
+  for (const DeviceHold& hold : site.seen_holds)
+    if (std::ranges::count(current, hold) == 0) here.holds.push_back(hold);
   const Fit fit = judge(asked, here, *here.reported_at);
   if (!fit.fits()) return in_the_way(fit.reasons.front().text);
   Result<std::vector<posix::Fd>> locks =

@@ -141,6 +141,25 @@ def test_a_waiting_run_does_not_start_on_a_card_that_broke_meanwhile(box):
     assert waiting.communicate(timeout=30)[0] == b"cuda:1\n"
 
 
+@needs("ptrace")
+def test_a_release_just_before_a_run_takes_the_card_causes_a_probe(box):
+    first = box.hold("--gpus", "1")
+    second = box.hold("--gpus", "1")
+    # The run takes a lock between its two readings of the ledger. strace holds it there.
+    trace = box.run.base / "trace"
+    slow = ["strace", "-o", trace, "-y", "-e", "trace=flock", "-e", "inject=flock:delay_exit=500000",
+            "-P", f"/run/lock/{next(box.locks.glob('gpl-devices.*')).name}/placing"]
+    waiting = box.run.start("run", "--gpus", "1", *GPUS, command=[*box.inside, *slow])
+    assert waiting.stderr.readline().startswith(b"gpl: waiting for ")
+    box.have(card(0, **LOST), card(1))
+    locks = trace.read_text().count("flock")
+    eventually(lambda: trace.read_text().count("flock") > locks)
+    release(first)
+    assert b"cuda:0 has become unusable" in waiting.stderr.readline()
+    release(second)
+    assert waiting.communicate(timeout=30)[0] == b"cuda:1\n"
+
+
 # Warnings
 
 def test_only_a_job_with_several_gpus_is_warned_of_a_faulty_neighbour(box):

@@ -119,6 +119,9 @@ struct AttemptSite {
   /// See HeldAttempts::kill_at. Empty: no attempt has a lease.
   std::function<std::optional<Moment>(const Fence&)> kill_at = {};
   std::map<std::string, std::weak_ptr<JobCache>> caches = {};  ///< see JobCache::open
+  /// In a local run, the holds that `may_begin` saw. One that ends later still counts for this try,
+  /// because its card may have broken.
+  std::vector<DeviceHold> seen_holds = {};
 };
 
 /// One attempt from its order to its end: prepared, waiting for its devices, running, its output

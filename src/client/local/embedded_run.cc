@@ -286,8 +286,9 @@ class OwnKeeper {
   /// Has the attempt choose among current readings. Both arguments outlive `run`.
   void follow(LocalCards& cards, const Voice& voice) {
     site_.may_begin = [this, &cards, &voice](const Fence&, const Fence*) {
-      return cards.refresh(site_.offer.accelerators, voice) ? std::optional(loop_.now())
-                                                            : std::nullopt;
+      const bool is_current = cards.refresh(site_.offer.accelerators, voice);
+      site_.seen_holds = cards.holds();
+      return is_current ? std::optional(loop_.now()) : std::nullopt;
     };
   }
 

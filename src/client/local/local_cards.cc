@@ -87,24 +87,24 @@ bool LocalCards::start_probe() {
   return true;
 }
 
-std::vector<DeviceHold> LocalCards::note_holds(const std::vector<Accelerator>& cards) {
+void LocalCards::note_holds(const std::vector<Accelerator>& cards) {
   // Taking the cards reports a ledger that cannot be opened.
   const Result<attempt::DeviceLedger> ledger = attempt::DeviceLedger::open();
-  if (!ledger.ok()) return {};
+  if (!ledger.ok()) return;
   // This run's own claim would hide the release of the card.
   std::vector<DeviceHold> holds = ledger.value().obstacles(cards, {});
   for (const DeviceHold& hold : holds) held_at_[device_id(hold.kind, hold.index)] = probe_clock();
-  if (holds.size() < std::exchange(hold_count_, holds.size())) has_release_ = true;
-  return holds;
+  if (holds.size() < holds_.size()) has_release_ = true;
+  holds_ = std::move(holds);
 }
 
 void LocalCards::complete(std::vector<Accelerator>& cards) {
   probe_ended_at_ = probe_clock();
   config::keep_visible_cards(visible_, cards);
-  const std::vector<DeviceHold> holds = note_holds(cards);
+  note_holds(cards);
   for (Accelerator& card : cards) {
     if (!has_own_usage(card) || !card.memory_used_bytes) continue;
-    const bool is_shared = std::ranges::any_of(holds, [&](const DeviceHold& hold) {
+    const bool is_shared = std::ranges::any_of(holds_, [&](const DeviceHold& hold) {
       return hold.kind == card.kind && hold.index == card.index && hold.shared_memory_bytes;
     });
     // Placement then counts the used memory that exceeds the shares.

@@ -31,18 +31,20 @@ class LocalCards {
   /// Call this before each attempt to take cards. It keeps `cards` up to date, and returns false
   /// while a probe runs in another thread. The process may fork only after it has returned true.
   bool refresh(std::vector<Accelerator>& cards, const Voice& voice);
+  /// The holds that the last `refresh` saw.
+  const std::vector<DeviceHold>& holds() const { return holds_; }
   /// Ends a probe that is in progress.
   void stop();
 
  private:
   /// Reads the ledger, and records the time for the cards that are held.
-  std::vector<DeviceHold> note_holds(const std::vector<Accelerator>& cards);
+  void note_holds(const std::vector<Accelerator>& cards);
   void complete(std::vector<Accelerator>& cards);
   bool start_probe();
 
   std::string visible_;
   std::map<std::string, Moment> held_at_;  ///< by Accelerator::id
-  std::size_t hold_count_ = 0;             ///< at the last reading of the ledger
+  std::vector<DeviceHold> holds_;          ///< at the last reading of the ledger
   bool has_release_ = false;               ///< a hold has ended since the last probe started
   bool probe_follows_release_ = false;
   std::optional<Moment> waiting_since_;
