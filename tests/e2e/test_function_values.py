@@ -291,3 +291,12 @@ def test_a_download_that_hangs_or_fails_holds_up_no_other_call(pair):  # noqa: F
         finally:
             os.kill({box.worker.pid}, signal.SIGCONT)
         assert len(future.result()) == 2 << 20""")
+
+
+def test_a_call_gets_the_current_value_of_a_copied_variable(laptop):  # noqa: F811
+    (laptop.work / "names").write_text("TOKEN\n")
+    script(laptop, "def token(): return os.environ['TOKEN'][::-1]", """
+        for options in ({"secret": ["TOKEN"]}, {"env_file": "names"}):
+            for value in ("first", "second"):
+                os.environ["TOKEN"] = value
+                assert gpulayer.function(token, **options).remote() == value[::-1]""")

@@ -266,8 +266,9 @@ def _key_for(options):
     words = [*(["--local"] if options.get("local") else []), *(["--peers", options["peers"]] if options.get("peers") else [])]
     if "no_default" in options:
         words += _binary.words_of({"no_default": options["no_default"]})
-    # gpl takes the values of secrets from its own environment.
-    return os.getpid(), tuple(words), str(os.environ) if "secrets" in options or "env" in options else ""
+    # gpl takes the values for these options from its own environment.
+    copies_variables = not {"secret", "secrets", "env", "env_file"}.isdisjoint(options)
+    return os.getpid(), tuple(words), str(os.environ) if copies_variables else ""
 
 
 def open_link_for(options):
