@@ -38,8 +38,15 @@ class Burst:
                     {action}
                 return job""", f"""
             futures = [gpulayer.function(work).submit(job) for job in range(1, {COUNT + 1})]
-            for each in futures[:{SLOW - 1}]:
-                each.result()
+            # On a slow machine, calls are recalled, and later ones overtake them.
+            ran = []
+            while {SLOW} not in ran:
+                time.sleep(0.002)
+                if os.path.exists("{self.log}"):
+                    with open("{self.log}") as log:
+                        ran = [int(line) for line in log if line[-1].isspace()]
+            for job in ran[:ran.index({SLOW})]:
+                futures[job - 1].result()
             open("{self.log}.arrived", "w").close()
             failed = [each.job for each in futures if each.exception() or each.result() != each.job]
             with open("{self.log}.failed", "w") as file:
@@ -48,6 +55,10 @@ class Burst:
 
     def ran(self):
         return list(map(int, self.log.read_text().split())) if self.log.exists() else []
+
+
+def bytes_in(node, pattern):
+    return sum(path.stat().st_size for path in node.state().glob(pattern))
 
 
 @pytest.fixture
@@ -76,21 +87,26 @@ def test_a_lost_worker_costs_only_its_running_call(cluster):
 @pytest.mark.parametrize("hosts", [1, 2])
 def test_waiting_calls_are_queued_and_obey_hold_cancel_and_priority(cluster, hosts):
     burst, gate = Burst(cluster, hosts), cluster.base / "gate"
-    home, (held, cancelled, urgent) = burst.home, (SLOW + 1, SLOW + 2, SLOW + 9)
+    home = burst.home
     with concurrent.futures.ThreadPoolExecutor() as pool:
         failed = pool.submit(burst.run, f"while not os.path.exists('{gate}'): time.sleep(0.01)")
         try:
-            eventually(lambda: SLOW in burst.ran() and home("status", str(urgent)).returncode == 0, 60)
+            eventually(lambda: SLOW in burst.ran() and home("status", str(COUNT)).returncode == 0, 60)
+            waiting = sorted(set(range(SLOW, COUNT + 1)) - set(burst.ran()))
+            held, cancelled, other, urgent = *waiting[:3], waiting[8]
             assert home.job(held)["state"] == "queued"
             assert b"despite" not in home("hold", str(held), check=True).stderr
             ok(home, "cancel", str(cancelled))
             ok(home, "modify", str(urgent), "--priority", "5")
-            eventually(lambda: home.job(urgent)["position"] == 1 and home.job(SLOW + 3)["position"])
+            eventually(lambda: home.job(urgent)["position"] == 1 and home.job(other)["position"])
         finally:
             gate.touch()
-        eventually(lambda: COUNT in burst.ran(), 60)
+        eventually(lambda: len(burst.ran()) >= COUNT - 2, 60)
         assert held not in burst.ran()
         ok(home, "release", str(held))
         assert failed.result() == [cancelled]
     ran = burst.ran()
     assert ran[ran.index(SLOW) + 1] == urgent and len(ran) == len(set(ran)) == COUNT - 1
+    if hosts > 1:  # The worker has returned the calls behind the slow one. Those attempts need no copy.
+        eventually(lambda: home.job(held)["output_copies"] == 2)
+        eventually(lambda: bytes_in(home, "mirrors/*/*") < bytes_in(burst.worker, "attempts/records/*") + 200)

@@ -270,10 +270,18 @@ void Mirrors::applied(const Command& command, const Applied& result) {
   for (const AttemptId attempt : result.placed) placed(attempt);
   // These never started, and their worker may not respond.
   for (const Fence& attempt : result.recalled) discard(attempt);
+  const auto* report = std::get_if<command::Report>(&command);
+  if (report != nullptr && result.reported)
+    for (const TasksEnd& end : report->ends) {
+      const Fence fence{report->placing.epoch, report->placing.attempt, end.tasks.first};
+      if (const Copy* copy = find(fence); copy != nullptr && copy->stage == Stage::deferred &&
+                                          end.refusal == TasksEnd::Refusal::given_back)
+        discard(fence);
+    }
   for (const JobId job : result.ended) check_deferred(job);
   if (result.reported) check_deferred(*result.reported);
   if (const auto* start = std::get_if<command::Start>(&command)) check_deferred(start->attempt);
-  if (const auto* report = std::get_if<command::Report>(&command))
+  if (report != nullptr)
     for (const TasksEnd& end : report->ends) {
       const Fence fence{report->placing.epoch, report->placing.attempt, end.tasks.first};
       reported(fence);
