@@ -1700,6 +1700,9 @@ another one that _repeats_ it gets its files and options. A request that _restor
 event of kind 9 if tasks may have lost a stored argument. The response is _resume_, with the
 jobs that now have the values in _sources_.
 
+If the hello has _variables_, a request's _variables_ lists what the program has changed in its
+environment since it started the process. Each entry is NAME=VALUE or a removed NAME, in hex.
+
 The hello's _level_ is the highest feature level that the binary, the cluster and every keeper
 support. It is absent before gpl 0.3.0. A request that _requires_ level 4 names the feature,
 and its job has the field _has newer calls_, which keeps it from earlier keepers.

@@ -9,6 +9,7 @@
 
 #include "bridge/abandoned_values.h"
 #include "bridge/burst_collector.h"
+#include "bridge/caller_variables.h"
 #include "bridge/nested_calls.h"
 #include "bridge/package_channel.h"
 #include "gpl/bridge/python_origins.h"
@@ -42,9 +43,14 @@ Error invalid_package_request(const Json::exception& error) {
               error.what()};
 }
 
+std::vector<std::string> changed_variables_in(const Json& asked) {
+  return asked.value("variables", std::vector<std::string>());
+}
+
 /// Makes the job for a request of the package, without its calls.
 Result<client::SubmissionRequest> package_job(const Json& asked, jobspec::Surroundings around,
                                               bool has_cluster) {
+  const CallerVariables variables(changed_variables_in(asked));
   Result<cli::ParsedOptions> options =
       cli::parse_options(jobspec::call_options, asked.at("words").get<std::vector<std::string>>());
   if (!options.ok()) return options.error();
@@ -112,9 +118,11 @@ void greet_package(PackageChannel& channel, bool has_cluster, client::CallFormat
   const FeatureLevel older = formats.packed ? decltype(JobSpec::call_format)::added_in : 1;
   const FeatureLevel level =
       !has_cluster || formats.streamed ? decltype(JobSpec::has_newer_calls)::added_in : older;
-  channel.send(
-      0, PackageEvent::hello, has_cluster ? 1 : 0,
-      Json{{"packed", formats.packed}, {"streamed", formats.streamed}, {"level", level}}.dump());
+  const Json abilities = {{"packed", formats.packed},
+                          {"streamed", formats.streamed},
+                          {"level", level},
+                          {"variables", true}};
+  channel.send(0, PackageEvent::hello, has_cluster ? 1 : 0, abilities.dump());
   channel.flush();
 }
 
@@ -278,6 +286,11 @@ class PackageServer {
     }
     const auto waited = waiting_.extract(id);
     if (!waited && asked.value("resumes", false)) return success();  // it was cancelled
+    if (std::vector<std::string> changed = changed_variables_in(asked);
+        changed != changed_variables_) {
+      changed_variables_ = std::move(changed);
+      prepared_.invalidate();
+    }
     const auto prepared =
         waited ? waited.mapped()
                : prepared_.prepare(key, [&] { return package_job(asked, around_, true); });
@@ -417,6 +430,7 @@ class PackageServer {
   ProgramWaits waits_{session_.loop()};
   BurstCollector burst_{session_};
   client::PreparedCalls::Prepared last_prepared_;
+  std::vector<std::string> changed_variables_;  ///< of the last request
   std::set<std::uint64_t> due_;
   std::set<std::uint64_t> unacknowledged_;
   std::map<std::string, Moment> accepted_at_;  ///< by key

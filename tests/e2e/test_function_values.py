@@ -300,3 +300,19 @@ def test_a_call_gets_the_current_value_of_a_copied_variable(laptop):  # noqa: F8
             for value in ("first", "second"):
                 os.environ["TOKEN"] = value
                 assert gpulayer.function(token, **options).remote() == value[::-1]""")
+
+
+@pytest.mark.parametrize("default", ['secret = ["TOKEN"]', 'env = ["TOKEN"]'])
+def test_a_project_default_copies_the_current_value_of_a_variable(laptop, default):  # noqa: F811
+    (laptop.work / ".gpl.toml").write_text(default + "\n")
+    laptop.env["TOKEN"] = "start"
+    laptop("run", "--trust-project", check=True)
+    script(laptop, "def token(): return os.environ.get('TOKEN', '')[::-1]", """
+        values = ["start", "start", "start", "second", "a=b", "start"]
+        for coalesce in (False, True):
+            futures = []
+            for value in values:
+                os.environ["TOKEN"] = value
+                futures.append(gpulayer.function(token, coalesce=coalesce).submit())
+            assert [each.result()[::-1] for each in futures] == values
+        assert len(gpulayer._link._links) == 1""")

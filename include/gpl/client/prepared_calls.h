@@ -31,6 +31,9 @@ class PreparedCalls {
   /// which is called only if there is nothing to reuse.
   Result<Prepared> prepare(const std::string& key, const MakeRequest& make_request);
 
+  /// Makes the next `prepare` of each key call `make_request`.
+  void invalidate();
+
   /// Paths, and what stat(2) must still return for them.
   using StatChecks = std::vector<std::pair<std::string, artifact::FileState>>;
 

@@ -178,11 +178,15 @@ Result<PreparedCalls::Prepared> PreparedCalls::prepare(const std::string& key,
   return known_.emplace(key, std::move(known)).first->second.request;
 }
 
+void PreparedCalls::invalidate() {
+  for (auto& [key, known] : known_) known.is_watched = false;
+}
+
 void PreparedCalls::check_for_changes(Moment now) {
   if (watched_.empty() || !watch_->has_changed()) return;
   // A path may now name another file, so all are added again.
   watched_.clear();
-  for (auto& [key, known] : known_) known.is_watched = false;
+  invalidate();
   // In a directory that changes between any two calls, watching only costs time.
   if (!std::exchange(has_watch_paid_, false)) watch_again_at_ = now + max_reuse_time;
 }
@@ -208,7 +212,7 @@ void PreparedCalls::watch(const std::vector<std::string>& paths, Moment now) {
 void PreparedCalls::stop_watching() {
   watch_.reset();
   watched_.clear();
-  for (auto& [key, known] : known_) known.is_watched = false;
+  invalidate();
 }
 
 Result<CallFormats> supported_call_formats(Session& session) {

@@ -35,6 +35,19 @@ def variables() -> dict[str, str]:
     return found
 
 
+_snapshot: tuple[Mapping[Any, Any] | None, Mapping[str, str]] = None, {}
+
+
+def shared_variables() -> Mapping[str, str]:
+    """Like `variables`, but returns the same object until a variable changes."""
+    global _snapshot
+    now = getattr(os.environ, "_data", os.environ)  # Comparing os.environ itself would decode every entry.
+    snapshot = _snapshot
+    if snapshot[0] != now:
+        snapshot = _snapshot = now.copy(), variables()
+    return snapshot[1]
+
+
 def _grid_values(values: Any) -> str:
     """Return the VALUES of --grid. A string is in that syntax already, and the elements of a collection are literal."""
     if isinstance(values, range) and values:

@@ -144,6 +144,6 @@ def submit(function: Any, options: Mapping[str, Any], arguments: _jobs.Arguments
     if writer.segments or writer.futures:
         return None
     pickled = _pickling.dumps(function, "the function")
-    # A batch keeps its program and its link alive, so their ids are unique.
-    key = (pickled, id(context.program), id(context.link)), repr(context.words)
+    # A batch keeps its context alive, so these ids are unique.
+    key = (pickled, id(context.program), id(context.variables), id(context.link)), repr(context.words)
     return _coalescer(os.getpid()).add(key, record, lambda: _Batch(function, pickled, options, context))

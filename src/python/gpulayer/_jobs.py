@@ -36,6 +36,7 @@ class Context(NamedTuple):
     """What a job takes from the program at the moment of the call."""
     program: _program.Program
     words: list[str]
+    variables: Mapping[str, str]
     link: _link.Link | None  # if one to a cluster is open
 
 
@@ -43,7 +44,7 @@ def context_for(options: Mapping[str, Any]) -> Context:
     return Context(_program.describe(not options.get("no_stage")),
                    _binary.words_of({name: value for name, value in options.items()
                                      if name not in ("coalesce", "stream")}),
-                   _link.open_link_for(options))
+                   _binary.shared_variables(), _link.open_link_for(options))
 
 
 class _Submission:
@@ -52,7 +53,7 @@ class _Submission:
     def __init__(self, function: Any, options: Mapping[str, Any], arguments: Sequence[Arguments], answer: Answer,
                  records: list[bytes] | None, context: Context, extra: Mapping[str, Any]) -> None:
         is_actor, self.is_staged = "actor" in extra, not options.get("no_stage")
-        program, words, link = context
+        program, words, variables, link = context
         is_detached = "detached" in extra
         # Calls that wait for their own calls could hold every CPU. If none is free, the inner ones run in place.
         self.may_run_here = (outer_options is not None and not is_actor and not is_detached and
@@ -96,6 +97,8 @@ class _Submission:
                       "--no-default=no_stage" + (",retries" if is_actor else "")],
             "folder": program.folder, "modules": program.modules, "batch": 0, "only_now": self.may_run_here,
             "header": self.header, **extra}
+        if changes := self.link.changes_in(variables):
+            self.request["variables"] = changes
         if "generator" in extra and self.link.has_cluster:  # This format has a socket too, and a warm interpreter.
             self.request["stream"] = self.request.pop("actor")
         if not self.link.level:  # gpl 0.2.0 has no project defaults, and refuses the flag.

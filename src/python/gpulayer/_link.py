@@ -15,7 +15,7 @@ import subprocess
 import sys
 import threading
 import weakref
-from typing import Any
+from typing import Any, Mapping
 
 from . import _binary, _futures, _ssh, _streams, _values, _waits
 from ._errors import Error
@@ -132,6 +132,7 @@ class Link:
         self.packs, self.streams = formats["packed"], formats.get("streamed", False)
         self.level = formats.get("level", 0)  # the feature level of the binary, the cluster and every keeper
         self.cluster = _cluster_of(words, variables)
+        self.variables, self.takes_variables = variables, formats.get("variables", False)
         threading.Thread(target=self._speak, name="gpulayer", daemon=True).start()
 
     def require(self, feature: str) -> None:
@@ -143,6 +144,13 @@ class Link:
             raise Error(f"{feature} requires gpl 0.3.0 or newer, but {self.process.args[0]} is older. Upgrade it")
         raise Error(f"{feature} requires gpl 0.3.0 or newer on every machine of the cluster. 'gpl peers' shows their "
                     "versions. Upgrade them, and then restart this program")
+
+    def changes_in(self, variables: Mapping[str, str]) -> list[str]:
+        """Return the differences from the process's own variables, in hex: NAME=VALUE, or NAME if it was removed."""
+        if variables is self.variables:
+            return []
+        changed = [f"{name}={value}" for name, value in variables.items() if self.variables.get(name) != value]
+        return [os.fsencode(each).hex() for each in changed + sorted(self.variables.keys() - variables.keys())]
 
     def _live(self, command, variables, greeted):
         """The process ends with the thread that has started it."""
@@ -266,9 +274,11 @@ def _key_for(options):
     words = [*(["--local"] if options.get("local") else []), *(["--peers", options["peers"]] if options.get("peers") else [])]
     if "no_default" in options:
         words += _binary.words_of({"no_default": options["no_default"]})
-    # gpl takes the values for these options from its own environment.
-    copies_variables = not {"secret", "secrets", "env", "env_file"}.isdisjoint(options)
-    return os.getpid(), tuple(words), str(os.environ) if copies_variables else ""
+    key = os.getpid(), tuple(words)
+    # gpl 0.3.0 takes the values for these options from its own environment.
+    if key in _links and not _links[key].takes_variables and {"secret", "secrets", "env", "env_file"} & options.keys():
+        return (*key, str(os.environ))
+    return key
 
 
 def open_link_for(options):
@@ -288,7 +298,7 @@ def link_for(options, is_actor=False):
             _lone.pop(0).process.wait()
         if not options.get("local"):
             _ssh.log_in(options.get("peers"))
-        link = Link(key[1], _binary.variables())
+        link = Link(key[1], _binary.shared_variables())
         if link.has_cluster:
             _links[key] = link
         elif is_actor:
