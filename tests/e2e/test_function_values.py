@@ -316,3 +316,10 @@ def test_a_project_default_copies_the_current_value_of_a_variable(laptop, defaul
                 futures.append(gpulayer.function(token, coalesce=coalesce).submit())
             assert [each.result()[::-1] for each in futures] == values
         assert len(gpulayer._link._links) == 1""")
+
+
+def test_a_call_that_is_cancelled_in_the_queue_names_no_machine(laptop):  # noqa: F811
+    script(laptop, "import subprocess", """
+        future = gpulayer.function(abs, label="is=absent", allow_pending=True).submit(1)
+        subprocess.run(["gpl", "cancel", str(future.job)], check=True)
+        assert str(future.exception()) == f"job {future.job}: the call was cancelled", future.exception()""")

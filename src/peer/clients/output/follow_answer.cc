@@ -365,9 +365,11 @@ void FollowAnswer::finish(const ClusterState& state, const JobRecord& job) {
   if (!is_spread(*job.description)) {
     const std::vector<StoredTasks> rows = state.stored(job.id);
     const StoredTasks row = rows.empty() ? StoredTasks{} : rows.front();
-    answer(wire::TaskEnded{
-        job.id, TaskId{}, row.placing.attempt, end.outcome,
-        *row.results.holder != PeerId{} ? job.ran_on : context().names.of(row.worker, job)});
+    const bool has_never_run = rows.empty() && job.ran_on.empty();
+    answer(wire::TaskEnded{job.id, TaskId{}, row.placing.attempt, end.outcome,
+                           has_never_run || *row.results.holder != PeerId{}
+                               ? job.ran_on
+                               : context().names.of(row.worker, job)});
   }
   has_sent_end_ = true;
   answer(end);
