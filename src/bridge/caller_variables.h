@@ -1,12 +1,12 @@
 #pragma once
 
-#include <charconv>
 #include <cstdlib>
 #include <map>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <vector>
+
+#include "gpl/core/text.h"
 
 namespace gpl::bridge {
 
@@ -17,7 +17,7 @@ class CallerVariables {
   /// Each change is NAME=VALUE, or NAME for a variable that was removed, in hex.
   explicit CallerVariables(const std::vector<std::string>& changes) {
     for (const std::string& change : changes) {
-      const std::string entry = decode(change);
+      const std::string entry = bytes_in_hex(change);
       const std::size_t equals = entry.find('=');
       const std::string name = entry.substr(0, equals);
       const char* own = std::getenv(name.c_str());
@@ -33,16 +33,6 @@ class CallerVariables {
 
  private:
   using Value = std::optional<std::string>;
-
-  static std::string decode(std::string_view hex) {
-    std::string bytes;
-    for (; hex.size() >= 2; hex.remove_prefix(2)) {
-      unsigned char byte = 0;
-      std::from_chars(hex.data(), hex.data() + 2, byte, 16);
-      bytes += static_cast<char>(byte);
-    }
-    return bytes;
-  }
 
   static void set(const std::string& name, const Value& value) {
     value ? ::setenv(name.c_str(), value->c_str(), 1) : ::unsetenv(name.c_str());
