@@ -391,6 +391,11 @@ caller, and *submit* waits for futures among its arguments.
 The script and the modules that the program has imported from the job's directory are sent
 even if ignore rules exclude them.
 
+A transferred Python environment is examined again as soon as a package is installed or
+removed. Other edits in it reach calls after at most 2 seconds. That grows to at most 10
+seconds for a large environment without editable installs, while calls follow each other
+within 2 seconds.
+
 Directories on _sys.path_ outside of the job's directory and the Python environment are
 sent in part: their top-level modules, their packages with an _\_\_init\_\_.py_, and other
 packages that the program has imported. From a home directory, or one with more than 200

@@ -126,17 +126,26 @@ TEST_CASE("nothing is placed on a peer that has not asked") {
   CHECK(scene.tick().size() == 1);
 }
 
-TEST_CASE("a place that was refused is looked for again after a while") {
+TEST_CASE("only repeated refusals pause the scheduler") {
   Scene scene;
   scene.renew(lab1);
   scene.places = {scene.cluster.place(scene.cluster.add(one_task()), task(0), cpus(1))};
+  const std::vector<command::Place> places = scene.places;
   CHECK(scene.tick().size() == 1);
-  scene.leader.applied(true);
-  scene.leader.place_refused(Moment{scene.now_ms});
-  scene.now_ms += 100;
-  CHECK(scene.tick().empty());
-  scene.now_ms += 400;
-  CHECK(scene.tick().size() == 1);
+  const auto wait_after = [&](bool is_refused) {
+    const auto began_ms = scene.now_ms;
+    scene.places = places;
+    scene.leader.applied(true);
+    if (is_refused) scene.leader.place_refused(Moment{scene.now_ms});
+    while (scene.tick().empty() && scene.now_ms < began_ms + 1000) ++scene.now_ms;
+    return scene.now_ms - began_ms;
+  };
+  const auto usual_ms = wait_after(false);
+  CHECK(wait_after(true) == usual_ms);
+  for (int refusals = 1; refusals < 5; ++refusals) wait_after(true);
+  CHECK(wait_after(true) == 500);
+  CHECK(wait_after(false) == usual_ms);
+  CHECK(wait_after(true) == usual_ms);
 }
 
 TEST_CASE("only who is unreachable can be given up, and is forgotten when its leases are over") {

@@ -42,7 +42,8 @@ class PreparedCalls {
     Prepared request;
     std::vector<std::string> paths;  ///< a change to any of these may change the job
     Moment prepared_at;
-    Moment python_found_at;
+    Moment used_at;
+    Moment python_expires_at;
     std::int64_t python_stamp = 0;
     StatChecks checks = {};
     bool is_watched = false;  ///< since before the files were read

@@ -68,8 +68,9 @@ class Coordinator {
   Renewed renew(const LeaderView& view, PeerId from, const Renew& asked);
   /// An entry was applied; `own`: the last one that it had proposed, or a later one.
   void applied(bool own);
-  /// A place was refused: the state has moved on.
-  void place_refused(Moment now) { next_place_ = now + options_.pass_every; }
+  /// A proposal was refused. That is usually a race with a job's end, so only repeated refusals
+  /// pause the scheduler, for up to `pass_every`.
+  void place_refused(Moment now);
   void tick(const LeaderView& view);
 
   /// To be appended in this order, as one entry; none while earlier ones are under way.
@@ -100,6 +101,8 @@ class Coordinator {
   Moment next_pass_;
   Moment next_place_;
   std::optional<Moment> retry_at_;
+  Duration refusal_pause_;    ///< after the next refusal
+  bool was_refused_ = false;  ///< the last proposal
   bool place_due_ = false;
   bool under_way_ = false;
   std::vector<Command> proposals_;

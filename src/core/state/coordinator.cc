@@ -38,6 +38,12 @@ void Coordinator::applied(bool own) {
   if (own) under_way_ = false;
 }
 
+void Coordinator::place_refused(Moment now) {
+  was_refused_ = true;
+  next_place_ = std::max(next_place_, now + refusal_pause_);
+  refusal_pause_ = std::min(options_.pass_every, milliseconds(4 * refusal_pause_.count_ms + 4));
+}
+
 void Coordinator::tick(const LeaderView& view) {
   if (!leads_ || under_way_) return;
   if (next_pass_ <= view.clocks.now) pass(view);
@@ -51,7 +57,9 @@ void Coordinator::tick(const LeaderView& view) {
 }
 
 std::vector<Command> Coordinator::take_proposals() {
-  under_way_ = under_way_ || !proposals_.empty();
+  if (proposals_.empty()) return {};
+  under_way_ = true;
+  if (!std::exchange(was_refused_, false)) refusal_pause_ = {};
   return std::exchange(proposals_, {});
 }
 
