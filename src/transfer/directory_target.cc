@@ -119,6 +119,10 @@ Status DirectoryTarget::put(const Files& files, FileChunk where, const artifact:
   if (!opened.valid()) return Error{Code::io, write_error().message};
   Status written = write_at(opened.get(), chunk.bytes(), where.index * artifact::chunk_size_bytes);
   if (written.ok() && is_one_chunk(file)) written = set_attributes(opened.get(), file);
+  if (written.ok() && file.size_bytes > artifact::EarlySync::interval_bytes) {
+    const std::lock_guard lock(mutex_);
+    early_syncs_[where.file].wrote(opened.get(), chunk.bytes().size());
+  }
   if (written.ok()) return written;
   // It may be what fills the disk. It keeps its name, so that its other chunks fail the same way.
   if (::ftruncate(opened.get(), 0) != 0 || is_one_chunk(file)) ::unlinkat(root_.get(), path, 0);
@@ -126,6 +130,13 @@ Status DirectoryTarget::put(const Files& files, FileChunk where, const artifact:
 }
 
 void DirectoryTarget::finish(const Files& files, Failures& failures) {
+  for (auto& [i, sync] : early_syncs_) {
+    if (sync.wait()) continue;
+    const Error error{Code::io, write_error().message};
+    // A later download would take the content in the page cache for the one on the disk.
+    ::unlinkat(root_.get(), paths_[i].c_str(), 0);
+    if (!failures[i]) failures[i] = error;
+  }
   for (std::size_t i = 0; i < files.size(); ++i) {
     const wire::ResultFile& file = files[i];
     if (failures[i] || (!file.is_link && is_one_chunk(file))) continue;

@@ -1,18 +1,21 @@
 #pragma once
 
 #include <cstddef>
+#include <map>
+#include <mutex>
 #include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "gpl/artifact/early_sync.h"
 #include "gpl/posix/fd.h"
 #include "gpl/transfer/download_target.h"
 
 namespace gpl::transfer {
 
-/// Writes downloaded files into a private directory, with their modes, times and holes. Nothing is
-/// synced. Links are created last, so that no file is written through one.
+/// Writes downloaded files into a private directory, with their modes, times and holes. The caller
+/// must sync them. Links are created last, so that no file is written through one.
 class DirectoryTarget : public DownloadTarget {
  public:
   /// `paths` has one path for each file, relative to `root`. With `resumes`, the directory may hold
@@ -33,6 +36,8 @@ class DirectoryTarget : public DownloadTarget {
   std::vector<std::string> paths_;
   bool resumes_;
   std::set<std::string> directories_;
+  std::mutex mutex_;                                        ///< guards `early_syncs_`
+  std::map<std::size_t, artifact::EarlySync> early_syncs_;  ///< by file
 };
 
 }  // namespace gpl::transfer

@@ -220,6 +220,7 @@ Status FileObject::write(std::uint32_t index, const Chunk& chunk) {
   if (!write_at(data_.get(), data_offset(index), bytes))
     return store_error(*folders_, "cannot write file content", errno);
   posix::start_writeback(data_.get(), data_offset(index), bytes.size());
+  early_sync_.wrote(data_.get(), bytes.size());
   uncommitted_[index] = {chunk.id(), static_cast<std::uint32_t>(bytes.size()), chunk.sum()};
   return success();
 }
@@ -230,7 +231,8 @@ Result<FileObject::Rows> FileObject::commit() {
     (void)::futimens(data_.get(), times);
   }
   const bool is_new = status_of_file(list_).st_size == 0;
-  if (!posix::sync_data(data_.get()) || (is_new && !posix::sync_file(directory_.get())))
+  if (!early_sync_.wait() || !posix::sync_data(data_.get()) ||
+      (is_new && !posix::sync_file(directory_.get())))
     return failure("sync");
   for (const auto& [index, row] : uncommitted_)
     if (!write_at(list_.get(), index * list_row_bytes, encode_row(index, row)))

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "gpl/artifact/chunk.h"
+#include "gpl/artifact/early_sync.h"
 #include "gpl/artifact/intake.h"
 #include "gpl/artifact/manifest.h"
 #include "gpl/core/result.h"
@@ -98,6 +99,7 @@ class FileObject {
   posix::Fd list_;
   posix::Fd data_;  // read-only unless opened for writing
   Rows uncommitted_;
+  EarlySync early_sync_;
 };
 
 }  // namespace gpl::artifact
