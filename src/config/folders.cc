@@ -109,7 +109,11 @@ Result<Folders> user_folders() {
     if (state.empty()) state = is_system ? "/var/lib" : home + "/.local/state";
   }
   state += "/gpl";
+  // Each command asks several times, and identifying the machine takes 15 system calls.
+  thread_local std::pair<std::string, std::string> known;  // the root, and the directory in it
+  if (known.first == state) return Folders{configuration + "/gpl", known.second, false};
   StateFolder own = find_state_folder(state, probe::this_machine(), may_be_shared(state));
+  if (!own.was_renamed) known = {state, own.path};
   return Folders{configuration + "/gpl", std::move(own.path), own.was_renamed};
 }
 
