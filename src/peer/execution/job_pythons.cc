@@ -20,6 +20,10 @@ namespace {
 
 using artifact::EntryType;
 
+/// Checking an environment takes up to three trips to the pool, and a series of calls takes a few
+/// milliseconds for each. No installer finishes in this time.
+constexpr Duration share_among_calls_for = milliseconds(50);
+
 /// Folders stay open until all is in them.
 void without_writing(artifact::Manifest& manifest) {
   for (artifact::TreeEntry& entry : manifest.entries) {
@@ -146,6 +150,16 @@ void JobPythons::find(const AttemptOrder& order, bool again, Told told) {
   search.waiters.push_back(std::move(told));
   if (search.waiters.size() > 1) return;
   const JobPython& python = *order.description.requirement.python;
+  if (order.description.spec.calls && !again) {
+    const Moment now = deps_.local.loop.now();
+    const ContentId tree = tree_of(order.description, DataSet::Kind::python);
+    if (const auto& recent = recent_search_;
+        recent && now - recent->at < share_among_calls_for && recent->tree == tree &&
+        recent->offered == order.allocation.environment && recent->python == python)
+      return recent->found.is_unpacked ? bring(job, again, recent->found)
+                                       : tell(job, recent->found);
+    search.to_share = {python, order.allocation.environment, tree, now};
+  }
   const bool is_callers = python.peer == hex(deps_.local.identity.peer.value);
   read(is_callers ? python.environment.root : order.allocation.environment,
        search.ticket.guard([=, this](const std::optional<PythonEnvironment>& here) {
@@ -163,7 +177,7 @@ void JobPythons::find(const AttemptOrder& order, bool again, Told told) {
        }));
 }
 
-void JobPythons::bring(JobId id, bool again) {
+void JobPythons::bring(JobId id, bool again, const std::optional<Found>& unpacked) {
   const ClusterState* state = deps_.replicated.state();
   const JobRecord* job = state != nullptr ? state->find_job(id) : nullptr;
   if (job == nullptr || job->has_ended())
@@ -172,8 +186,9 @@ void JobPythons::bring(JobId id, bool again) {
   Search& search = searches_.at(id);
   search.pin = deps_.trees.bring(
       *job, {tree}, again,
-      search.ticket.guard([this, id, tree, description = job->description](const Status& brought) {
+      search.ticket.guard([=, this, description = job->description](const Status& brought) {
         if (!brought.ok()) return tell(id, brought.error());
+        if (unpacked) return tell(id, *unpacked);
         unpack(searches_.at(id).ticket, *description->requirement.python, tree,
                [this, id](const Result<Found>& found) { tell(id, found); });
       }));
@@ -231,14 +246,22 @@ void JobPythons::unpack_tools(const ToolEnvironment& tools, const ContentId& tre
 
 void JobPythons::tell(JobId job, const Result<Found>& found) {
   const auto search = searches_.extract(job);
+  if (std::optional<RecentSearch>& shared = search.mapped().to_share; shared && found.ok()) {
+    shared->found = found.value();
+    recent_search_ = std::move(shared);
+  }
   for (const Told& told : search.mapped().waiters) told(found);
 }
 
 /// The tasks of an array arrive in quick succession, and share one activation.
 void JobPythons::activate(std::string root, std::string extra_script,
-                          const std::optional<Isolation>& isolation, Activated activated) {
-  if (batch_ && batch_->root == root && batch_->script == extra_script &&
-      batch_->isolation == isolation)
+                          const std::optional<Isolation>& isolation, bool is_call,
+                          Activated activated) {
+  if (const auto& recent = recent_activation_;
+      is_call && recent && deps_.local.loop.now() - recent->at < share_among_calls_for &&
+      recent->request.is_for(root, extra_script, isolation))
+    return activated(recent->activation);
+  if (batch_ && batch_->is_for(root, extra_script, isolation))
     return batch_->waiters.push_back(std::move(activated));
   if (::access((root + "/conda-meta").c_str(), F_OK) != 0) return activated({});
   activate_batch();
@@ -250,6 +273,7 @@ void JobPythons::activate_batch() {
   static constexpr Duration holds_for = seconds(2);
   if (!batch_) return;
   ActivationBatch batch = *std::exchange(batch_, std::nullopt);
+  RecentActivation recent{{batch.root, batch.script, batch.isolation, {}}, deps_.local.loop.now()};
   if (!activating_) activating_.emplace(deps_.pool);
   activating_->ask(
       [last = last_activation_, root = std::move(batch.root), script = std::move(batch.script),
@@ -267,7 +291,9 @@ void JobPythons::activate_batch() {
                    account};
         return last->activation;
       },
-      [waiters = std::move(batch.waiters)](const probe::Activation& activation) {
+      [this, recent = std::move(recent),
+       waiters = std::move(batch.waiters)](const probe::Activation& activation) {
+        recent_activation_.emplace(recent).activation = activation;
         for (const Activated& waiter : waiters) waiter(activation);
       },
       Pool::Length::lengthy);

@@ -45,8 +45,9 @@ class JobPythons {
   explicit JobPythons(Dependencies deps) : deps_(std::move(deps)) {}
   ~JobPythons() { *ends_ = true; }
 
-  /// Requires an order with a Python. The tasks of a job share the work, and are told in order,
-  /// from the loop. `again`: as of JobTrees::bring.
+  /// Requires an order with a Python. The tasks of a job share the work, and are told in order.
+  /// A function call that follows an equal one closely may be told at once. `again`: as of
+  /// JobTrees::bring.
   void find(const AttemptOrder& order, bool again, Told told);
   /// Requires that the tree is stored. Code::busy: it is being unpacked already.
   /// Dropping the ticket interrupts the work.
@@ -57,9 +58,9 @@ class JobPythons {
 
   using Activated = std::function<void(const probe::Activation&)>;
   /// Runs probe::activate_conda off the loop, in the order of the calls. For an environment that is
-  /// not conda's, calls `activated` at once.
+  /// not conda's, calls `activated` at once. So it may for a function call, as `find` does.
   void activate(std::string root, std::string extra_script,
-                const std::optional<Isolation>& isolation, Activated activated);
+                const std::optional<Isolation>& isolation, bool is_call, Activated activated);
   /// Whether this machine offers the environment to all jobs.
   bool is_offered(const std::string& root) const;
   /// Nobody waits for that job's any more.
@@ -69,8 +70,17 @@ class JobPythons {
   void read(const std::string& folder, Read told);
 
  private:
+  /// The result of a search for a function call, which equal calls share for a moment.
+  struct RecentSearch {
+    JobPython python;
+    std::string offered;  ///< the environment of the allocation
+    ContentId tree;
+    Moment at;
+    Found found = {};
+  };
   struct Search {
     std::vector<Told> waiters;
+    std::optional<RecentSearch> to_share;
     std::uint64_t pin = 0;  ///< that its tree comes under
     Ticket ticket;
   };
@@ -92,14 +102,27 @@ class JobPythons {
     std::string script;
     std::optional<Isolation> isolation;
     std::vector<Activated> waiters;
+
+    bool is_for(const std::string& other_root, const std::string& other_script,
+                const std::optional<Isolation>& other_isolation) const {
+      return root == other_root && script == other_script && isolation == other_isolation;
+    }
+  };
+  struct RecentActivation {
+    ActivationBatch request;  ///< without waiters
+    Moment at;
+    probe::Activation activation = {};
   };
   void activate_batch();
   void start_reading(const std::string& folder);
-  void bring(JobId job, bool again);
+  /// With `unpacked`, the job only needs its pin of the tree.
+  void bring(JobId job, bool again, const std::optional<Found>& unpacked = {});
   void tell(JobId job, const Result<Found>& found);
 
   Dependencies deps_;
   std::map<JobId, Search> searches_;
+  std::optional<RecentSearch> recent_search_;
+  std::optional<RecentActivation> recent_activation_;
   Reading last_read_;
   std::map<std::string, std::vector<Read>> waiting_reads_;  ///< has each folder that is being read
   /// Only the work of `activating_` uses it.

@@ -372,7 +372,7 @@ void Preparation::activate_tools(const Fence& attempt, Starting& starting,
     find_python(attempt, asked);
   };
   deps_.pythons.activate(root, attempt::early_activation(starting.order.description),
-                         starting.isolation, then(starting_, attempt, activated));
+                         starting.isolation, false, then(starting_, attempt, activated));
 }
 
 void Preparation::find_python(const Fence& attempt, Starting& starting) {
@@ -422,7 +422,8 @@ void Preparation::activate_python(const Fence& attempt, Starting& starting) {
                          !*requirement.tools ? attempt::early_activation(starting.order.description)
                          : requirement.python ? *requirement.python->activation
                                               : "",
-                         isolation, then(starting_, attempt, activated));
+                         isolation, starting.order.description.spec.calls.has_value(),
+                         then(starting_, attempt, activated));
 }
 
 /// Here, or with the peer that took the submit, or its second holder: one of them may be without a
