@@ -20,11 +20,12 @@ constexpr const char* trusted_projects_file = "/trusted-projects";
 constexpr std::size_t max_trusted_projects_bytes = std::size_t{16} << 20U;
 
 /// Anybody can put a file into a directory such as /tmp.
-bool is_usable_project_file(const std::filesystem::path& path) {
+bool is_usable_project_file(const std::string& directory, const char* name) {
+  const std::string path = directory + "/" + name;
   struct stat status {};
   if (::lstat(path.c_str(), &status) != 0) return false;
   if (status.st_uid != ::geteuid() &&
-      (::stat(path.parent_path().c_str(), &status) != 0 || (status.st_mode & 01002U) == 01002U))
+      (::stat((directory + "/").c_str(), &status) != 0 || (status.st_mode & 01002U) == 01002U))
     return false;
   return ::stat(path.c_str(), &status) == 0 && S_ISREG(status.st_mode);
 }
@@ -63,20 +64,26 @@ std::string ProjectFile::read_peers() {
 
 Result<std::optional<ProjectFile>> find_project_file(std::string_view subject) {
   std::error_code error;
-  std::filesystem::path directory = std::filesystem::current_path(error);
+  std::string directory = std::filesystem::current_path(error);
   // A job's copy has the file too, but its nested jobs must not each request the same GPUs again.
   if (error || std::getenv("GPL_JOB_ID") != nullptr) return std::optional<ProjectFile>();
-  const char* home = std::getenv("HOME");
-  for (std::string prefix;; prefix += "../", directory = directory.parent_path()) {
+  if (directory == "/") directory.clear();
+  const char* home_path = std::getenv("HOME");
+  struct stat home {};
+  const bool has_home = home_path != nullptr && ::stat(home_path, &home) == 0;
+  for (std::string prefix;; prefix += "../", directory.resize(directory.rfind('/'))) {
     for (const char* name : {".gpl.toml", "pyproject.toml"}) {
-      if (!is_usable_project_file(directory / name)) continue;
+      if (!is_usable_project_file(directory, name)) continue;
       auto table = read_project_table(prefix + name, subject);
       if (!table.ok()) return table.error();
       if (table.value())
-        return std::optional(ProjectFile{directory, prefix + name, *std::move(table).value()});
+        return std::optional(ProjectFile{directory.empty() ? "/" : directory, prefix + name,
+                                         *std::move(table).value()});
     }
-    if (!directory.has_relative_path() || std::filesystem::exists(directory / ".git", error) ||
-        (home != nullptr && std::filesystem::equivalent(directory, home, error)))
+    if (struct stat found{}; directory.empty() ||
+                             ::stat((directory + "/.git").c_str(), &found) == 0 ||
+                             (has_home && ::stat(directory.c_str(), &found) == 0 &&
+                              found.st_dev == home.st_dev && found.st_ino == home.st_ino))
       return std::optional<ProjectFile>();
   }
 }
