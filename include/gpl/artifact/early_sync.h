@@ -21,7 +21,7 @@ namespace gpl::artifact {
 /// thread at a time. Its destructor does not wait.
 class EarlySync {
  public:
-  static constexpr std::uint64_t interval_bytes = std::uint64_t{32} << 20U;
+  static constexpr std::uint64_t interval_bytes = std::uint64_t{16} << 20U;
 
   /// Call this after each write to `file`.
   void wrote(int file, std::size_t size_bytes) {

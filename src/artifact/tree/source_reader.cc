@@ -68,7 +68,7 @@ Result<std::vector<SourceReader::Piece>> SourceReader::next() {
 }
 
 void SourceReader::start_tasks() {
-  static const std::size_t max_tasks = std::min(std::thread::hardware_concurrency(), 8U) + 1;
+  static const std::size_t max_tasks = std::min(std::thread::hardware_concurrency(), 7U) + 2;
   while (tasks_.size() < max_tasks) {
     if (large_) {
       start_next_chunk();

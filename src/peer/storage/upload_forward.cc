@@ -7,7 +7,7 @@ namespace gpl::peer {
 namespace {
 
 /// The limit for waiting chunks, and for those in flight.
-constexpr std::size_t max_forwarded_chunks = 4;
+constexpr std::size_t max_forwarded_chunks = 8;
 
 }  // namespace
 

@@ -114,7 +114,7 @@ class OutputWindow {
 /// attempt::SkippedOutput. It is passed over, and counted in `skipped_bytes`.
 class OutputFeed {
  public:
-  static constexpr std::size_t piece_bytes = std::size_t{256} << 10U;
+  static constexpr std::size_t piece_bytes = std::size_t{1} << 20U;
 
   OutputFeed(std::string attempt_folder, const wire::FollowAttempt& asked);
 
