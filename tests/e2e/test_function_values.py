@@ -323,3 +323,10 @@ def test_a_call_that_is_cancelled_in_the_queue_names_no_machine(laptop):  # noqa
         future = gpulayer.function(abs, label="is=absent", allow_pending=True).submit(1)
         subprocess.run(["gpl", "cancel", str(future.job)], check=True)
         assert str(future.exception()) == f"job {future.job}: the call was cancelled", future.exception()""")
+
+
+def test_the_next_call_follows_an_edit_of_the_projects_defaults(laptop):  # noqa: F811
+    script(laptop, "", """
+        assert gpulayer.function(abs).remote(-1) == 1
+        with open(".gpl.toml", "w") as file: file.write("cpus = 999")
+        assert "999" in str(error_of(gpulayer.function(abs).remote, -1))""")

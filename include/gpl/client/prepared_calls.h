@@ -40,6 +40,7 @@ class PreparedCalls {
  private:
   struct Known {
     Prepared request;
+    Requirement asked;               ///< before the choice of an environment
     std::vector<std::string> paths;  ///< a change to any of these may change the job
     Moment prepared_at;
     Moment used_at;

@@ -133,11 +133,10 @@ Result<PreparedCalls::Prepared> PreparedCalls::prepare(const std::string& key,
   const Moment now = session_.loop().now();
   check_for_changes(now);
   auto earlier = known_.extract(key);
-  const bool has_python =
-      earlier && now < earlier.mapped().python_expires_at &&
-      now - std::exchange(earlier.mapped().used_at, now) < max_python_age &&
-      earlier.mapped().request->connection == session_.connection() &&
-      earlier.mapped().python_stamp == stamp_of_python(*earlier.mapped().request);
+  bool has_python = earlier && now < earlier.mapped().python_expires_at &&
+                    now - std::exchange(earlier.mapped().used_at, now) < max_python_age &&
+                    earlier.mapped().request->connection == session_.connection() &&
+                    earlier.mapped().python_stamp == stamp_of_python(*earlier.mapped().request);
   const auto holds = [](const auto& check) { return state_at(check.first) == check.second; };
   if (has_python && earlier.mapped().is_watched &&
       now - earlier.mapped().prepared_at < max_reuse_time &&
@@ -152,6 +151,8 @@ Result<PreparedCalls::Prepared> PreparedCalls::prepare(const std::string& key,
   Result<SubmissionRequest> made = make_request();
   if (!made.ok()) return made.error();
   SubmissionRequest& request = made.value();
+  Requirement asked = request.job.requirement;
+  has_python = has_python && asked == earlier.mapped().asked;  // The project's defaults may change.
   if (has_python) {
     request.python = earlier.mapped().request->python;
     request.tools = earlier.mapped().request->tools;
@@ -164,7 +165,7 @@ Result<PreparedCalls::Prepared> PreparedCalls::prepare(const std::string& key,
   // The real shape is validated later. Until then, the options of a map must be valid.
   request.job.shape = Array{};
   request.selected_at = posix::wall_clock();
-  Known known{{}, {}, now, now, now, stamp_of_python(request)};
+  Known known{{}, std::move(asked), {}, now, now, now, stamp_of_python(request)};
   // The switch to a lock file is announced once.
   const bool has_switched =
       earlier && request.python && *earlier.mapped().request->job.requirement.locked;
