@@ -280,8 +280,8 @@ void Follower::conclude_single_job() {
   const JobRecord* job = state->find_job(request_.job);
   if (job == nullptr) return;
 
-  wire::TaskEnded task{
-      job->id, only_task, last_opened_.attempt, {}, sources_.names.of(last_worker_)};
+  wire::TaskEnded task{job->id, only_task, last_opened_.attempt, {}, ""};
+  if (last_opened_ != Fence{} || !job->ran_on.empty()) task.peer = sources_.names.of(last_worker_);
   wire::JobEnded end;
   const LocalAttempt* last = sources_.attempts.find(last_opened_);
   if (const std::optional<Outcome> outcome = foreseen_end(*state, *job, last)) {
