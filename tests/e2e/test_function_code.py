@@ -138,3 +138,15 @@ def test_a_function_from_the_prompt_replaces_that_of_the_script_before_it(run):
     typed = "@gpulayer.function\ndef f(): return 'new'\n\nprint(f.remote())\n"
     done = run.command(sys.executable, "-i", "first.py", input=typed, text=True)
     assert done.stdout == "new\n", done.stderr
+
+
+def test_an_interpreter_is_not_kept_with_an_output_file_in_any_descriptor(laptop):  # noqa: F811
+    script(laptop, DO + """
+    def leave_open(descriptor):
+        opened = os.open("output", os.O_WRONLY | os.O_CREAT)
+        if descriptor is not None: os.dup2(opened, descriptor), os.close(opened)
+        return os.getpid()
+    """, """
+        for descriptor in (None, 0, 1, 2):
+            pid = call(gpulayer.function(leave_open), descriptor)
+            assert call(do, "os.getpid()") != pid, descriptor""")

@@ -40,7 +40,7 @@ class Stored:
     check: concurrent.futures.Future[None] | None = None
     is_only_here = False  # it was downloaded, and the cluster has lost it
 
-    def __init__(self, link: Any, job: int, has_ended: threading.Event, size: int, main_names: list[str]) -> None:
+    def __init__(self, link: Any, job: int, has_ended: _waits.Latch, size: int, main_names: list[str]) -> None:
         self.link, self.job, self.main_names, self._has_ended, self._size = link, job, main_names, has_ended, size
         self._lock, self._restoring = threading.Lock(), threading.Lock()
         self._download: concurrent.futures.Future[Any] | None = None

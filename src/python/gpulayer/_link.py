@@ -23,27 +23,7 @@ from ._futures import LOST, RAISED, VALUE
 
 PRINTED, TAKEN, ENDED, BUSY, HELLO, QUEUED, LACKS_VALUES, REPEATABLE = range(3, 11)
 _EVENT = struct.Struct("<QQQQ")
-_to_json = json.JSONEncoder(ensure_ascii=False).encode
-
-
-class _Latch:
-    """A cheaper threading.Event, which cannot be cleared and has no timeout."""
-
-    def __init__(self) -> None:
-        self._lock = threading.Lock()
-        self._lock.acquire()
-        self._unset = {"lock": self._lock}
-
-    def is_set(self) -> bool:
-        return not self._unset
-
-    def set(self) -> None:
-        if lock := self._unset.pop("lock", None):  # Only one thread gets it.
-            lock.release()
-
-    def wait(self) -> None:
-        with self._lock:
-            pass
+_to_json = json.JSONEncoder(ensure_ascii=False, check_circular=False).encode
 
 
 class Calls:
@@ -57,10 +37,10 @@ class Calls:
 
     def __init__(self, count, answer, arguments=None, shared=""):
         self.open, self.answer, self.arguments, self.shared = set(range(count)), answer, arguments, shared
-        self.accepted, self.number, self.refusal, self.is_busy = _Latch(), _waits.JobNumber(), None, False
+        self.accepted, self.number, self.refusal, self.is_busy = _waits.Latch(), _waits.JobNumber(), None, False
         self.cancel, self.ended, self.link = lambda: None, _futures.Future(), None
         self.ended._belong_to(self.number)
-        self.has_ended = threading.Event()
+        self.has_ended = _waits.Latch()
         self.offer = None  # the _streams.Offer of a call that streams its values
         self.text = None  # the decoder of printed output
 

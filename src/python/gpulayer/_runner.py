@@ -140,6 +140,9 @@ class PythonCalls:
     def result(self, value):
         if "shared" not in self.header:  # the package of gpl 0.1.0
             return [_pickling.dumps(value, "the result", True)]
+        if "detached" not in self.header and "always_stores" not in self.header:
+            if scalar := _values.scalar_pickle(value):
+                return [scalar]
         serialized = _values.serialize_result(value)
         if "detached" in self.header:
             from . import _result_notes
@@ -306,7 +309,8 @@ def serve(changed=None):
         with open(out, "wb", io.DEFAULT_BUFFER_SIZE) as answers:
             code = run_task(answers, lambda function: state.variables_of(function, task), task, *listener,
                             held=[keeper.fileno(), lock])
-        if _has_left_something(root, keeper, (keeper.fileno(), null, err, lock)):
+        own = {keeper.fileno(), null, err, lock, *_system.unchanged_streams(null, err, err)}
+        if _has_left_something(root, keeper, own):
             if is_warm and not _link.has_links():
                 os.write(err, b"gpl: the Python interpreter is not kept for later calls, because this one left a process, "
                               b"a timer or an open output file behind\n")

@@ -7,7 +7,7 @@ import fcntl
 import os
 import socket
 import sys
-from typing import Container
+from typing import AbstractSet
 
 _MAX_PACKET_BYTES = 1 << 16
 _LENGTH_BYTES = 4
@@ -53,9 +53,14 @@ def has_child_processes(keeper: KeeperSocket) -> bool:
         return True
     if keeper.is_stream:
         return False
-    with contextlib.suppress(OSError), open("/proc/{0}/task/{0}/children".format(os.getppid()), "rb", 0) as of_guard:
-        return len(of_guard.read(64).split()) > 1
-    return False
+    try:
+        of_guard = os.open("/proc/{0}/task/{0}/children".format(os.getppid()), os.O_RDONLY)
+        try:
+            return len(os.read(of_guard, 64).split()) > 1
+        finally:
+            os.close(of_guard)
+    except OSError:
+        return False
 
 
 def _path_of(descriptor: int) -> str:
@@ -64,9 +69,20 @@ def _path_of(descriptor: int) -> str:
     return os.readlink(f"/proc/self/fd/{descriptor}")
 
 
-def writes_below(directory: str, own: Container[int]) -> bool:
+def unchanged_streams(*originals: int) -> list[int]:
+    """Return the standard descriptors that are still copies of these three."""
+    try:
+        return [stream for stream, original in enumerate(originals) if os.path.sameopenfile(stream, original)]
+    except OSError:
+        return []
+
+
+def writes_below(directory: str, own: AbstractSet[int]) -> bool:
     """Return whether this process has a file below the directory open for writing, apart from `own`."""
     try:
+        # Since Linux 6.2, the size is the number of descriptors.
+        if sys.platform == "linux" and os.stat(_DESCRIPTORS).st_size == len(own):
+            return False
         names = os.listdir(_DESCRIPTORS)
     except FileNotFoundError:
         return False

@@ -24,12 +24,37 @@ _sent: dict[Any, list[int]] = {}  # the requests that each link knows to be awai
 _is_watching = False
 
 
+class Latch:
+    """A threading.Event that cannot be cleared. Each call has three, and Events would burden the garbage collector."""
+    __slots__ = ("_lock", "_unset")
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._lock.acquire()
+        self._unset = {"lock": self._lock}
+
+    def is_set(self) -> bool:
+        return not self._unset
+
+    def set(self) -> None:
+        if lock := self._unset.pop("lock", None):  # Only one thread gets it.
+            lock.release()
+
+    def wait(self, timeout: float | None = None) -> None:
+        """Only threads other than the main one may pass a timeout, because Ctrl-C could leave the lock taken."""
+        if timeout is None and self._unset:
+            with self._lock:
+                pass
+        elif self._unset and self._lock.acquire(timeout=timeout or 0):
+            self._lock.release()
+
+
 class JobNumber:
     """Becomes known when the cluster has accepted the job, or never will."""
 
     def __init__(self) -> None:
         self.value: int | None = None
-        self.known = threading.Event()
+        self.known = Latch()
         self.request: tuple[Any, int] | None = None  # the link and its ID for the job, until the job ends
         self.inputs: list[JobNumber | None] = []  # the jobs whose results it needs in order to start
         self.is_of_method = False  # see for_method
