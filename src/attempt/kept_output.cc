@@ -202,8 +202,15 @@ int KeptOutput::wanted(Stream stream) {
 }
 
 void KeptOutput::read(Stream stream, Moment now) {
-  const std::size_t most = std::min<std::uint64_t>(room(), kept_chunk_bytes);
-  if (most > 0 && read_some(stream, most, now) == 0) close(stream);
+  // A runner widens its pipe for a large value.
+  constexpr int max_reads = 16;
+  for (int reads = 0; reads < max_reads; ++reads) {
+    const std::size_t most = std::min<std::uint64_t>(room(), kept_chunk_bytes);
+    if (most == 0) return;
+    const ssize_t got = read_some(stream, most, now);
+    if (got == 0) close(stream);
+    if (order_ != nullptr || got < ssize_t{kept_chunk_bytes} || !of(stream).pending.empty()) return;
+  }
 }
 
 ssize_t KeptOutput::read_some(Stream stream, std::size_t most, Moment now) {

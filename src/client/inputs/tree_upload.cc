@@ -182,11 +182,13 @@ Status TreeUpload::still_there() const {
   return Error{Code::busy, "the connection to the peer was lost"};
 }
 
-/// Waits until the kernel has all of it, because the event loop does not run between calls.
+/// The event loop does not run between calls, so this waits until the kernel has all but the last
+/// bundle. Other threads encrypt that one while the caller prepares the next.
 Status TreeUpload::send(wire::Question piece) {
+  constexpr std::size_t max_overhead_bytes = std::size_t{64} << 10U;
   if (Status there = still_there(); !there.ok()) return there;
   session_.say(0, std::move(piece));
-  return session_.flush(0);
+  return session_.flush(artifact::chunk_size_bytes + max_overhead_bytes);
 }
 
 }  // namespace gpl::client

@@ -256,7 +256,9 @@ def run_task(answers, variables_of=lambda _: contextlib.nullcontext(), task=os.e
             after_call()
             if is_ruined := ("actor" not in header or header.get("generator")) and _gpu_context.is_ruined():
                 os.write(2, b"gpl: an unrecoverable GPU error occurred, so later calls get a new Python interpreter\n")
-            answers.writelines([calls.notes, b"\n%d %d %d\n" % (number, kind, _segments.size_of(pieces)), *pieces])
+            size = _segments.size_of(pieces)
+            _system.widen_pipe(answers.fileno(), size)
+            answers.writelines([calls.notes, b"\n%d %d %d\n" % (number, kind, size), *pieces])
             answers.flush()
             del pieces
             if is_ruined and number + 1 < end:

@@ -13,6 +13,8 @@ _MAX_PACKET_BYTES = 1 << 16
 _LENGTH_BYTES = 4
 _DESCRIPTORS = "/dev/fd" if sys.platform == "darwin" else "/proc/self/fd"
 _F_GETPATH = 50  # macOS; fcntl has the name only since Python 3.9
+_F_SETPIPE_SZ = 1031  # Linux; likewise since 3.10
+_WIDE_PIPE_BYTES = 1 << 20
 
 
 class KeeperSocket(socket.socket):
@@ -41,6 +43,13 @@ class KeeperSocket(socket.socket):
 
     def send_packet(self, packet: bytes) -> None:
         self.sendall(len(packet).to_bytes(_LENGTH_BYTES, sys.byteorder)[:self._header_bytes] + packet)
+
+
+def widen_pipe(descriptor: int, size: int) -> None:
+    """Prepare for writing this many bytes. With the usual 64 KiB, a large value wakes the reader thousands of times."""
+    if size >= 8 * _WIDE_PIPE_BYTES and sys.platform == "linux":
+        with contextlib.suppress(OSError):  # It is no pipe, or the user's limit is reached.
+            fcntl.fcntl(descriptor, _F_SETPIPE_SZ, _WIDE_PIPE_BYTES)
 
 
 def has_child_processes(keeper: KeeperSocket) -> bool:
