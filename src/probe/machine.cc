@@ -89,6 +89,13 @@ std::optional<User> listed_user(uid_t uid) {
   return User{uid, entry.pw_name, entry.pw_dir, entry.pw_shell};
 }
 
+/// Each command asks several times about this process's own user, and a peer once for each job.
+std::optional<User> find_user(uid_t uid) {
+  if (uid != ::geteuid()) return listed_user(uid);
+  static const std::optional<User> own = listed_user(uid);
+  return own && own->uid == uid ? own : listed_user(uid);
+}
+
 constexpr const char* pmset_path = "/usr/bin/pmset";
 
 // Model names such as "Mac14,2" do not show whether a Mac is a laptop.
@@ -108,7 +115,7 @@ std::string root_folder() {
 Machine this_machine() { return {machine_id(), host_name(), boot_id(), root_folder()}; }
 
 std::string user_name(uid_t uid) {
-  const std::optional<User> user = listed_user(uid);
+  const std::optional<User> user = find_user(uid);
   return user ? user->name : "uid " + std::to_string(uid);
 }
 
@@ -126,9 +133,7 @@ std::string working_folder() {
 
 User current_user() {
   const uid_t uid = ::geteuid();
-  static const std::optional<User> first = listed_user(uid);  // each command asks several times
-  if (std::optional<User> user = first && first->uid == uid ? first : listed_user(uid))
-    return std::move(*user);
+  if (std::optional<User> user = find_user(uid)) return std::move(*user);
   return User{uid, from_environment("USER", std::to_string(uid)), from_environment("HOME", "/"),
               from_environment("SHELL", "/bin/sh")};
 }
