@@ -1,4 +1,4 @@
-"""Before Linux 5.8, only fsync reports that a file could not be written."""
+"""Before Linux 5.8, only fsync reports that a file could not be written. On any version, only the first sync does."""
 import subprocess
 
 import pytest
@@ -20,6 +20,20 @@ def test_a_download_of_many_files_fails(run):
     ok(run, "run", "--", "sh", "-c", "echo 1 | tee $(seq 100)")
     done = run.command(*OLD_KERNEL, *failing(run, run.work / "99"), run.gpl, "get", "last")
     assert done.returncode == 1 and b"Input/output error" in done.stderr
+
+
+def test_a_download_fails_after_an_error_in_an_early_sync(run):
+    tracer = ["strace", "-f", "-o", run.base / "trace", "-e", "trace=fdatasync", "-e", "inject=fdatasync:error=EIO"]
+    peer = Peer(run).start()
+    try:
+        ok(run, "run", "--", "sh", "-c", "head -c 20M /dev/urandom > model")
+        done = run.command(*tracer, run.gpl, "get", "last")
+        assert done.returncode == 1 and b"Input/output error" in done.stderr
+        assert not (run.work / "model").exists()
+        ok(run, "get", "last")
+        assert (run.work / "model").stat().st_size == 20 << 20
+    finally:
+        peer.end()
 
 
 def test_a_migration_fails(run):
