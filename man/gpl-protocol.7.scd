@@ -954,7 +954,7 @@ Output
 	with taken. The peer then waits. A client acknowledges bytes after writing them,
 	not after receiving them, so a stalled reader blocks the job as a pipe would. For
 	an attached client, only acknowledged bytes may be dropped from the job's stored
-	output. One message carries at most 256 KiB.
+	output. One message carries at most 1 MiB.
 
 Downloads
 	A fetch of chunks or of a file waits while 40 MiB of responses to that connection are

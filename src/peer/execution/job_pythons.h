@@ -58,7 +58,7 @@ class JobPythons {
 
   using Activated = std::function<void(const probe::Activation&)>;
   /// Runs probe::activate_conda off the loop, in the order of the calls. For an environment that is
-  /// not conda's, calls `activated` at once. So it may for a function call, as `find` does.
+  /// not conda's, calls `activated` at once. A function call may overtake in the same way.
   void activate(std::string root, std::string extra_script,
                 const std::optional<Isolation>& isolation, bool is_call, Activated activated);
   /// Whether this machine offers the environment to all jobs.
