@@ -149,7 +149,7 @@ TEST_CASE("a job that was cancelled before it began ends as that") {
   run_ready(*scene.loop);
   REQUIRE(scene.answers.size() == 2);
   CHECK(std::get<wire::TaskEnded>(scene.answers[0]) ==
-        wire::TaskEnded{job, task0, AttemptId{}, Cancelled{}, "lab"});
+        wire::TaskEnded{job, task0, AttemptId{}, Cancelled{}, ""});
   CHECK(std::get<wire::JobEnded>(scene.answers[1]) == wire::JobEnded{job, task0, Cancelled{}});
   CHECK(scene.follower->finished());
 }
