@@ -83,7 +83,7 @@ _PEER_ has no default.
 
 *recover*
 	Make this machine's peer the only voter, so that the cluster continues with this
-	peer's copy of the queue. Use it only when the other voters are permanently gone: the
+	peer's copy of the queue. Use it only when the other voters are switched off or lost: the
 	leader of two machines, or two of three machines. It is refused while there is a
 	leader, unless that is this peer, which was restored from a backup within the last day
 	and is connected to no other. Read RECOVERY first.

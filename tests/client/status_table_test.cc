@@ -115,9 +115,15 @@ TEST_CASE("of several machines without a leader the line says what brings one") 
         "Cluster 7f3a: 3 of 3 peers up, no leader. No job starts until 2 of the 3 voters are up. "
         "If they are permanently lost, run 'gpl peers recover'.\n");
   status.voters = 1;
+  status.peers = {peer("lab1"), peer("lab2")};
+  status.peers[0].part = "learner";
+  status.peers[1].part = "voter";
   CHECK(cluster_line(status) ==
-        "Cluster 7f3a: 3 of 3 peers up, no leader. No job starts until the previous leader is "
-        "back. If it is permanently lost, run 'gpl peers recover'.\n");
+        "Cluster 7f3a: 2 of 2 peers up, no leader. No job starts, because lab2 is unreachable. "
+        "Start it, or run 'gpl peers recover' to continue without it, which can lose or repeat the "
+        "latest jobs.\n");
+  status.cannot_recover = true;
+  CHECK(cluster_line(status).find("an administrator must recover") != std::string::npos);
 }
 
 TEST_CASE("of two machines the line tells what each loss does") {

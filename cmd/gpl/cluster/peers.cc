@@ -163,7 +163,8 @@ int do_peers(Call& call) {
                   "retry then restart on another peer");
   if (options.rest.front() == "recover")
     call.voice.say(
-        "this machine is now the leader, using its own copy of the queue. If that copy was out of "
+        (call.session->ssh() ? call.session->ssh()->address().host : "this machine") +
+        " is now the leader, using its own copy of the queue. If that copy was out of "
         "date, some jobs will run again. Other peers rejoin when they return. Remove those that "
         "will not with 'gpl peers forget PEER'. If you have recently revoked a member or rotated "
         "the key, check 'gpl members'");

@@ -26,6 +26,9 @@ std::string cluster_text(const wire::ClusterStatus& status, const Screen& screen
 
 /// "Cluster 7f3a: 3 of 4 peers up, leader lab1. Tolerates the loss of 1 machine."
 std::string cluster_line(const wire::ClusterStatus& status);
+/// For a cluster without a leader whose only voter is gone: how this user can continue. Otherwise
+/// "".
+std::string lost_leader_advice(const wire::ClusterStatus& status);
 /// `with_links`: with each peer's part in the consensus, where it is reached, and its labels.
 std::string peers_text(const std::vector<wire::PeerSummary>& peers, const Screen& screen,
                        bool with_links = false, bool with_versions = false);

@@ -30,6 +30,7 @@
 #include "gpl/client/job_grid.h"
 #include "gpl/client/job_platform.h"
 #include "gpl/client/project_layout.h"
+#include "gpl/client/status_table.h"
 #include "gpl/client/taken_files.h"
 #include "gpl/client/upload_check.h"
 #include "gpl/core/job_kind.h"
@@ -620,10 +621,13 @@ void NotTaken::ask() {
   }
   asked_ = session_.ask(wire::AskCluster{}, [this](wire::Answer&& answer) {
     const auto* status = std::get_if<wire::ClusterStatus>(&answer);
-    if (status != nullptr && status->leader.empty())
-      voice_.say(std::string("the cluster has no leader, so ") +
-                 (transfers_ != nullptr ? "the job" : "this request") +
-                 " waits until one is elected. See 'gpl status'");
+    const std::string waits = std::string("the cluster has no leader, so ") +
+                              (transfers_ != nullptr ? "the job" : "this request") + " waits";
+    if (const std::string advice = status != nullptr ? lost_leader_advice(*status) : "";
+        !advice.empty())
+      voice_.say(waits + ". " + advice);
+    else if (status != nullptr && status->leader.empty())
+      voice_.say(waits + " until one is elected. See 'gpl status'");
     else if (transfers_ != nullptr)
       voice_.say("waiting for the cluster to accept the job");
   });

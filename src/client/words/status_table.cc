@@ -297,6 +297,18 @@ void drop_one(std::span<const wire::JobSummary>& active, std::span<const wire::J
 
 }  // namespace
 
+std::string lost_leader_advice(const wire::ClusterStatus& status) {
+  if (!status.leader.empty() || status.voters != 1 || status.peers.size() <= 1 ||
+      *status.cannot_recover)
+    return "";
+  const auto voter = std::ranges::find_if(status.peers, [](const wire::PeerSummary& peer) {
+    return peer.part == "voter" || peer.part == "leader";
+  });
+  return (voter != status.peers.end() ? printable(voter->view.name) : "the previous leader") +
+         " is unreachable. Start it, or run 'gpl peers recover' to continue without it, which can "
+         "lose or repeat the latest jobs";
+}
+
 std::string cluster_line(const wire::ClusterStatus& status) {
   const auto up = std::ranges::count_if(status.peers, is_reachable);
   const std::string line =
@@ -309,6 +321,8 @@ std::string cluster_line(const wire::ClusterStatus& status) {
            single_copies_line(status);
   if (status.peers.size() <= 1 && !*status.is_incomplete)
     return line + "no leader. No job starts until one is elected.\n";
+  if (const std::string advice = lost_leader_advice(status); !advice.empty())
+    return line + "no leader. No job starts, because " + advice + ".\n";
   const std::string remedy = *status.cannot_recover
                                  ? "an administrator must recover the cluster; see gpl-peers(1).\n"
                                  : "run 'gpl peers recover'.\n";
