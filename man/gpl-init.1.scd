@@ -6,7 +6,7 @@ gpl-init - set up a cluster on your servers through ssh
 
 # SYNOPSIS
 
-*gpl init* [_OPTIONS_] *ssh://*[_USER_*@*]_HOST_[*:*_PORT_]...
+*gpl init* [_OPTIONS_] [*ssh://*[_USER_*@*]_HOST_[*:*_PORT_]...]
 
 # DESCRIPTION
 
@@ -14,8 +14,8 @@ gpl-init - set up a cluster on your servers through ssh
 needs an ssh login on each, but no root access. This machine stays a client: it gets no key,
 and the queue continues while it is offline. SSH in *gpl*(1) describes the addresses.
 
-. On each host without gpl 0.2.0 or newer, it copies a binary to _~/.local/bin/gpl_. It
-  never replaces a file, so it does not upgrade a running cluster.
+. On each host without gpl 0.2.0 or newer, it copies a binary to _~/.local/bin/gpl_.
+  Only *--upgrade* replaces a file.
 . It looks for your account's peer on each host, or else for a system worker that you may
   use. A running peer is left as it is. Your stopped peer is started as a worker. If no
   host has a peer, the first one creates a cluster. Peers of different clusters are an error.
@@ -23,11 +23,51 @@ and the queue continues while it is offline. SSH in *gpl*(1) describes the addre
   the cluster's TCP port, and you must be an administrator of the cluster.
 . It lists the machines, and runs *uname -n* as the job *gpl-init*. If the cluster is too
   busy to run it within 15 seconds, the job stays queued. A cluster without workers gets no job.
-. It reports whether each host's peer survives logout and reboot.
+. It reports whether each host's peer survives logout and reboot, and which peers run an
+  older gpl. For a new cluster, it names other users who already run a worker on the hosts.
 . It sets *peers* in your *gpl.toml*(5).
 
 Repeat the command after a failure, or to start stopped workers. To add a host, name it
-together with a host of the cluster. Named alone, it gets a cluster of its own.
+together with a host of the cluster. Named alone, it gets a cluster of its own. An
+unreachable host is skipped if another one has a peer.
+
+Without hosts, the command uses the ssh:// entries of *peers* in your _gpl.toml_. Those omit
+hosts with the role worker. It refuses that form while *GPL_PEERS* is set. In that form, and
+with *--upgrade*, the job *gpl-init* runs only if a host is added.
+
+# UPGRADING
+
+*--upgrade* replaces _~/.local/bin/gpl_ on one host at a time, the leader's last, and runs
+*gpl worker restart* there. It waits up to 30 seconds until the peer has rejoined, and stops
+at the first failure. Jobs keep running. The upgrade of the last peer is permanent, unless one
+has *max_feature_level* in its *gpl.toml*(5).
+
+Another build of the same version counts as an upgrade. An older version is never installed.
+A gpl at another path, or behind a symbolic link, is not replaced; once you have upgraded
+it, the command restarts its worker. The system worker is upgraded with its package.
+
+_~/.local/share/gpl/init_ has hard links to the copied binary and to the one that it
+replaced, which machines with the same home directory may still be running.
+
+# REMOVING
+
+*--remove* runs *gpl-leave*(1) on each host that has a peer of your account, whoever started
+it. The remaining machines take over its data. The command then deletes the worker's
+service, the state directory, the cluster key, and the binary if *gpl init* has copied it.
+Finally it removes the hosts from *peers*. Removing all hosts ends the cluster, and deletes
+its history and logs.
+
+Stopped peers are started first. Nothing is removed if a host is unreachable, runs a job or has
+gpl 0.3.0 or older, if only machines with the role worker would remain, or if the cluster would
+end with unfinished jobs. Repeat the command after an interruption.
+
+Results that nobody has downloaded, and that no other machine takes, become local runs on
+their host. That host leaves the cluster, but keeps gpl, and the exit status is 1. Log in
+and use *gpl history* and *gpl get* there. Then repeat the command with *--force*.
+
+These stay: a system worker, lingering, the host's _gpl.toml_, a membership with the role
+user or observer, the key of another cluster, and the ssh settings of *gpl-dev*(1). Machines that share a home directory
+keep the binary and the key until the last of their peers is removed.
 
 # LOGOUT AND REBOOT
 
@@ -62,6 +102,17 @@ another cluster, the former causes a warning and the latter an error.
 
 # OPTIONS
 
+*--upgrade*
+	Install this gpl, or that of *--binary*, on the hosts. See UPGRADING.
+
+*--remove*
+	Take the hosts out of their cluster, and delete gpl there. See REMOVING.
+
+*--force*
+	With *--remove*, cancel the jobs on the hosts, and delete all data that no other machine
+	takes: output files, also those of local runs, and the inputs and checkpoints of unfinished
+	jobs. An unreachable host is only removed from *peers*. The hosts must be named.
+
 *--binary* _FILE_
 	Copy _FILE_ to the hosts of its platform that need gpl. Without it, this binary is
 	copied, which requires the same operating system and architecture. _FILE_ is the program
@@ -81,7 +132,8 @@ another cluster, the former causes a warning and the latter an error.
 # EXIT STATUS
 
 *0*
-	All hosts are in the cluster, and it is configured as your default.
+	All hosts are in the cluster, and it is configured as your default. With *--upgrade*, no
+	reachable peer runs an older gpl. With *--remove*, the removal is complete.
 
 *1*
 	A step failed. Completed steps remain. A host that cannot join does not stop the others.
@@ -91,4 +143,4 @@ another cluster, the former causes a warning and the latter an error.
 
 # SEE ALSO
 
-*gpl*(1), *gpl-peers*(1), *gpl-worker*(1), *gpl.toml*(5)
+*gpl*(1), *gpl-leave*(1), *gpl-peers*(1), *gpl-worker*(1), *gpl.toml*(5)

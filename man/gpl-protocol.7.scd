@@ -1017,9 +1017,12 @@ the Unix socket omit. The peer then compresses files as for a client on the netw
 *gpl ssh-relay --peer-id* prints the ID of the account's peer as 16 hexadecimal digits, or
 zeros if there is none.
 
-*gpl init* runs two more internal commands on a host. *gpl \_\_service start* exits with 0
+*gpl init* runs more internal commands on a host. *gpl \_\_service start* exits with 0
 if it has started the worker under a service manager. *gpl \_\_service report* prints, for
 the user, whether the peer survives logout and reboot. gpl 0.2.0 has neither, and exits with 2.
+Since 0.4.0, *gpl \_\_service neighbours* names other users' workers. *gpl \_\_service
+remove* [*force*] deletes the account's installation. It deletes the credentials of a cluster only if
+*gpl \_\_service prepare-removal* ran before the peer left that cluster.
 
 # KEEPER PROTOCOL
 

@@ -3,32 +3,24 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <set>
 
+#include "gpl/attempt/device_ledger.h"
 #include "gpl/cli/output.h"
-#include "gpl/cli/session.h"
 #include "gpl/client/status_table.h"
 #include "gpl/client/submission.h"
-#include "gpl/config/system_worker.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/this_process.h"
+#include "gpl/probe/machine.h"
+#include "startup/cluster_hosts.h"
+#include "startup/cluster_upgrade.h"
 #include "startup/default_cluster.h"
-#include "startup/remote_install.h"
 
 namespace gpl::startup {
 namespace {
 
-constexpr Duration leader_timeout = seconds(30);
 constexpr Duration first_job_timeout = seconds(15);
-
-struct SetupHost {
-  RemoteInstallation remote;
-  PeerId own_peer = {};  ///< of the account; none for a system worker
-  bool has_peer = false;
-  bool accepts_jobs = false;  ///< false for the restricted role worker
-
-  std::string url() const { return remote.host.address().url(); }
-};
 
 /// Runs a command of this gpl against the cluster at `url`, and returns its standard output.
 Result<std::string> run_client(const std::string& url, std::vector<std::string> arguments) {
@@ -47,156 +39,127 @@ Result<std::string> run_client(const std::string& url, std::vector<std::string> 
 
 class ClusterSetup {
  public:
-  ClusterSetup(const config::Folders& folders, const AdditionOptions& options,
+  ClusterSetup(const config::Folders& folders, const SetupOptions& options,
                const client::Voice& voice)
       : folders_(folders), options_(options), voice_(voice) {}
 
   Status run(const std::vector<client::SshAddress>& addresses) {
-    for (const client::SshAddress& address : addresses)
-      if (Status prepared = prepare(address); !prepared.ok()) return prepared;
-    if (Status started = start_peers(); !started.ok()) return started;
+    if (Status prepared = prepare_hosts(addresses); !prepared.ok()) return prepared;
+    const bool is_new = std::ranges::none_of(hosts_, &SetupHost::has_peer);
+    const bool grows = !std::ranges::all_of(hosts_, &SetupHost::has_peer);
+    if (Status started = is_new ? create_cluster() : start_stopped_peers(hosts_, voice_);
+        !started.ok())
+      return started;
     if (Status connected = connect(); !connected.ok()) return connected;
-    const std::vector<std::string> missing = add_new_hosts();
-    if (Status ran = show_cluster_and_run_job(); !ran.ok()) return ran;
-    for (const SetupHost& host : hosts_)
-      if (host.has_peer) report_persistence(host.remote);
-    std::vector<std::string> urls = {url_};
-    for (const SetupHost& host : hosts_)
-      if (host.accepts_jobs && std::ranges::count(urls, host.url()) == 0)
-        urls.push_back(host.url());
-    if (Status made = make_default_cluster(cluster_, urls, folders_, voice_); !made.ok())
-      return made;
-    if (missing.empty()) return success();
-    return Error{Code::io, "the cluster works, but without " + in_words(missing) +
-                               ". Correct the cause above, and repeat this command"};
+    if (options_.upgrades)
+      if (Status done =
+              upgrade_hosts(hosts_, cluster_.status, options_.addition.binaries, folders_, voice_);
+          !done.ok())
+        return done;
+    add_new_hosts();
+    if (Status shown = show_cluster(); !shown.ok()) return shown;
+    if (grows || options_.always_runs_job) {
+      if (Status ran = try_first_job(); !ran.ok()) return ran;
+      report_hosts("report",
+                   "gpl cannot check whether this worker survives logout and reboot. Run 'gpl "
+                   "doctor' there");
+    }
+    if (is_new) report_hosts("neighbours", "");
+    if (Status made = make_default(); !made.ok()) return made;
+    return conclude();
   }
 
  private:
-  /// Installs gpl, and finds out whether the host has a peer, running or not.
+  /// An unreachable host is skipped only if another has a peer, because it may have the cluster.
+  Status prepare_hosts(const std::vector<client::SshAddress>& addresses) {
+    std::vector<std::string> failures;
+    for (const client::SshAddress& address : addresses) {
+      Status prepared = prepare(address);
+      if (prepared.ok()) continue;
+      if (prepared.error().code != Code::not_found) return prepared;
+      failures.push_back(prepared.error().message);
+      missing_.push_back(address.host);
+    }
+    if (!failures.empty() && std::ranges::none_of(hosts_, &SetupHost::has_peer))
+      return Error{Code::not_found, joined(failures, "\n")};
+    for (const std::string& failure : failures) cli::complain(failure);
+    return success();
+  }
+
   Status prepare(const client::SshAddress& address) {
     const Result<client::SshHost> ssh = client::SshHost::configure(address, folders_.state);
     if (!ssh.ok()) return ssh.error();
     const auto remote =
-        ensure_installed(ssh.value(), first_feature_level, options_.binaries, voice_);
-    if (!remote.ok()) return remote.error();
-    const Result<std::string> id = remote.value().run("ssh-relay --peer-id");
-    if (!id.ok()) return id.error();
-    SetupHost host{remote.value(), PeerId{number_in<std::uint64_t>(id.value(), 16).value_or(0)}};
-    host.has_peer = host.own_peer != PeerId{};
-    if (!host.has_peer) {
-      const Result<std::string> access = ssh.value().run(
-          std::string("d=") + config::system_runtime_directory +
-          "; if [ -x $d ]; then echo granted; elif [ -e $d ]; then echo denied; fi");
-      if (!access.ok()) return access.error();
-      host.has_peer = access.value() == "granted";
-      if (access.value() == "denied")
-        voice_.say(host.remote.host_name +
-                   " has a system worker, but your account is not in the group gpl. You get a "
-                   "worker of your own beside it");
-    }
-    hosts_.push_back(std::move(host));
+        ensure_installed(ssh.value(), first_feature_level, options_.addition.binaries, voice_);
+    Result<SetupHost> host = remote.ok() ? inspect_host(remote.value()) : remote.error();
+    if (!host.ok()) return host.error();
+    if (host.value().lacks_system_access)
+      voice_.say(remote.value().host_name +
+                 " has a system worker, but your account is not in the group gpl. You get a "
+                 "worker of your own beside it");
+    hosts_.push_back(std::move(host).value());
     return success();
   }
 
-  /// Starts the stopped peers. If no host has a peer, the first one creates a cluster.
-  Status start_peers() {
-    if (std::ranges::none_of(hosts_, &SetupHost::has_peer)) {
-      SetupHost& first = hosts_.front();
-      // An older gpl that cannot be replaced still works, and is reported later.
-      first.remote =
-          ensure_installed(first.remote.host, newest_feature_level, options_.binaries, voice_)
-              .value_or(first.remote);
-      first.has_peer = true;
-      voice_.say("creating a cluster on " + first.remote.host_name);
-      return start_peer(first.remote);
-    }
-    for (const SetupHost& host : hosts_) {
-      if (host.own_peer == PeerId{} || host.remote.run("ssh-relay").ok()) continue;
-      voice_.say("starting the worker on " + host.remote.host_name);
-      if (Status started = start_peer(host.remote); !started.ok()) return started;
-    }
+  Status create_cluster() {
+    SetupHost& first = hosts_.front();
+    // An older gpl that cannot be replaced still works, and is reported later.
+    first.remote = ensure_installed(first.remote.host, newest_feature_level,
+                                    options_.addition.binaries, voice_)
+                       .value_or(first.remote);
+    voice_.say("creating a cluster on " + first.remote.host_name);
+    if (Status started = start_peer(first.remote); !started.ok()) return started;
+    first = inspect_host(first.remote).value_or(first);
+    first.has_peer = true;
     return success();
   }
 
-  static Status start_peer(const RemoteInstallation& remote) {
-    if (remote.start_service()) return success();
-    const Result<std::string> started = remote.run("worker --detach");
-    return started.ok() ? success() : Status(started.error());
-  }
-
-  static Result<wire::ClusterStatus> await_leader(client::Session& session, const SetupHost& host) {
-    const posix::Timer deadline = session.loop().after(leader_timeout, [] {});
-    while (deadline.pending()) {
-      Result<wire::ClusterStatus> status = client::settled_cluster(session);
-      if (!status.ok() || (!status.value().leader.empty() && !status.value().peers.empty()))
-        return status;
-      session.loop().run_one(milliseconds(100));
-    }
-    return Error{Code::not_found, "the cluster of " + host.remote.host_name +
-                                      " has no leader. Name its other machines too, or see 'gpl "
-                                      "status --peers " +
-                                      host.url() + "'"};
-  }
-
-  /// Checks that all peers are in one cluster, and keeps a session with the first that takes jobs.
   Status connect() {
-    std::string first;
-    std::string leader;
-    for (SetupHost& host : hosts_) {
-      if (!host.has_peer) continue;
-      auto session = client::need_cluster({false, host.url()}, folders_, voice_);
-      if (!session.ok()) return session.error();
-      const Result<wire::ClusterStatus> status = await_leader(*session.value(), host);
-      if (!status.ok()) return status.error();
-      if (first.empty()) {
-        first = host.remote.host_name;
-        cluster_ = status.value().cluster;
-        leader = status.value().leader;
-      }
-      if (status.value().cluster != cluster_)
-        return Error{Code::busy, first + " and " + host.remote.host_name +
-                                     " belong to different clusters. Name only one of them, or run "
-                                     "'gpl leave' on one, which deletes the job data stored there"};
-      const auto members = session.value()->ask_for<wire::Members>(wire::AskMembers{});
-      host.accepts_jobs = !members.ok() || !members.value().roster.is_worker(host.own_peer);
-      if (session_ || !host.accepts_jobs) continue;
-      session_ = std::move(session).value();
-      url_ = host.url();
-    }
-    if (session_) return success();
-    return Error{Code::denied, first +
-                                   " has the role worker, so it accepts no jobs from you. Name "
-                                   "a trusted machine of its cluster too, such as " +
-                                   leader};
+    Result<HostsCluster> cluster = connect_to_cluster(hosts_, folders_, voice_);
+    if (!cluster.ok()) return cluster.error();
+    cluster_ = std::move(cluster).value();
+    if (cluster_.session) return success();
+    return Error{Code::denied,
+                 std::ranges::find_if(hosts_, &SetupHost::has_peer)->remote.host_name +
+                     " has the role worker, so it accepts no jobs from you. Name "
+                     "a trusted machine of its cluster too, such as " +
+                     cluster_.status.leader};
   }
 
-  /// Returns the names of those that could not join.
-  std::vector<std::string> add_new_hosts() {
-    std::vector<std::string> missing;
+  void add_new_hosts() {
     for (SetupHost& host : hosts_) {
       if (host.has_peer) continue;
-      const Status added = add_peer(*session_, host.remote.host.address(), options_, voice_);
+      Status added = options_.upgrades ? upgrade_program(host.remote) : success();
+      if (added.ok())
+        added = add_peer(*cluster_.session, host.remote.host.address(), options_.addition, voice_);
       host.has_peer = added.ok();
-      host.accepts_jobs = added.ok() && options_.role == MemberRole::admin;
+      host.accepts_jobs = added.ok() && options_.addition.role == MemberRole::admin;
       if (added.ok()) continue;
       cli::complain(added.error().message);
-      missing.push_back(host.remote.host_name);
+      missing_.push_back(host.remote.host_name);
     }
-    return missing;
   }
 
-  Status show_cluster_and_run_job() {
-    const auto status = session_->ask_for<wire::ClusterStatus>(wire::AskCluster{});
+  Status upgrade_program(RemoteInstallation& remote) const {
+    // Where that is impossible, add_peer may still install a second one.
+    const auto binary = find_replacement(remote, options_.addition.binaries).value_or(std::nullopt);
+    return binary ? replace_program(remote, *binary, voice_) : success();
+  }
+
+  Status show_cluster() {
+    const auto status = cluster_.session->ask_for<wire::ClusterStatus>(wire::AskCluster{});
     if (!status.ok()) return status.error();
-    const std::vector<wire::PeerSummary>& peers = status.value().peers;
+    cluster_.status = status.value();
+    const std::vector<wire::PeerSummary>& peers = cluster_.status.peers;
     if (!voice_.is_quiet())
       (void)cli::print(client::peers_text(peers, {posix::wall_clock(), cli::terminal_width()},
                                           peers.size() > 1, true));
-    if (session_->level() < newest_feature_level)
-      voice_.complain("warning: " + url_ + " runs gpl " + session_->peer_version() +
-                      ". For the features of " GPL_VERSION
-                      ", upgrade gpl there and run 'gpl worker restart'");
-    if (std::ranges::any_of(peers, [](const auto& peer) { return peer.cpus_lent > 0; }))
+    return success();
+  }
+
+  Status try_first_job() {
+    if (std::ranges::any_of(cluster_.status.peers,
+                            [](const auto& peer) { return peer.cpus_lent > 0; }))
       return run_first_job();
     voice_.complain("no first job was run, because the cluster has no worker now");
     return success();
@@ -206,12 +169,12 @@ class ClusterSetup {
     // The defaults of the current project must not apply.
     if (::chdir("/") != 0) return posix::io_error("cannot enter /");
     const Result<std::string> id =
-        run_client(url_, {"submit", "--quiet", "--no-stage", "--environment", "none", "--name",
-                          "gpl-init", "--", "uname", "-n"});
+        run_client(cluster_.url, {"submit", "--quiet", "--no-stage", "--environment", "none",
+                                  "--name", "gpl-init", "--", "uname", "-n"});
     if (!id.ok()) return id.error();
-    const Result<client::ChosenJob> job = client::choose_job(*session_, id.value(), {});
+    const Result<client::ChosenJob> job = client::choose_job(*cluster_.session, id.value(), {});
     if (!job.ok()) return job.error();
-    const auto ends = client::wait_for(*session_, {job.value()}, first_job_timeout);
+    const auto ends = client::wait_for(*cluster_.session, {job.value()}, first_job_timeout);
     if (!ends.ok()) return ends.error();
     if (!ends.value().front().outcome) {
       voice_.complain("the first job has not run yet, and stays queued. 'gpl explain " +
@@ -219,43 +182,76 @@ class ClusterSetup {
       return success();
     }
     if (client::exit_status(ends.value()) != 0)
-      return Error{Code::io, "the first job failed. See 'gpl status --peers " + url_ + " " +
+      return Error{Code::io, "the first job failed. See 'gpl status --peers " + cluster_.url + " " +
                                  id.value() + "'"};
-    const Result<std::string> output = run_client(url_, {"logs", id.value()});
+    const Result<std::string> output = run_client(cluster_.url, {"logs", id.value()});
     if (!output.ok()) return output.error();
     voice_.say("job " + id.value() + " ran on " + output.value());
     return success();
   }
 
-  void report_persistence(const RemoteInstallation& remote) const {
-    const std::string report =
-        remote.run("__service report")
-            .value_or(
-                "gpl cannot check whether this worker survives logout and reboot. Run 'gpl "
-                "doctor' there");
-    for (const std::string_view line : split(report, '\n'))
-      voice_.say(remote.host_name + ": " + std::string(line));
+  /// Prints the output of `gpl __service STEP` on each host, or `fallback` if that fails.
+  void report_hosts(const std::string& step, const std::string& fallback) const {
+    for (const SetupHost& host : hosts_) {
+      if (!host.has_peer) continue;
+      const std::string report = host.remote.run("__service " + step).value_or(fallback);
+      for (const std::string_view line : split(report, '\n'))
+        if (!line.empty()) voice_.say(host.remote.host_name + ": " + std::string(line));
+    }
+  }
+
+  Status make_default() const {
+    std::vector<std::string> urls = {cluster_.url};
+    for (const SetupHost& host : hosts_)
+      if (host.accepts_jobs && std::ranges::count(urls, host.url()) == 0)
+        urls.push_back(host.url());
+    return make_default_cluster(cluster_.status.cluster, urls, folders_, voice_);
+  }
+
+  Status conclude() const {
+    const std::string older = format_older_peers(cluster_.status);
+    if (!older.empty() && !options_.upgrades)
+      voice_.complain("warning: " + older +
+                      ". 'gpl init --upgrade' installs " GPL_VERSION " while jobs keep running");
+    if (!missing_.empty())
+      return Error{Code::io, "the cluster works, but without " + in_words(missing_) +
+                                 ". Correct the cause above, and repeat this command"};
+    if (older.empty() || !options_.upgrades) return success();
+    return Error{Code::io, "the upgrade is incomplete: " + older +
+                               ". Name each host with a worker of your account. A system worker "
+                               "is upgraded with its package"};
   }
 
   const config::Folders& folders_;
-  const AdditionOptions& options_;
+  const SetupOptions& options_;
   const client::Voice& voice_;
   std::vector<SetupHost> hosts_;
-  std::unique_ptr<client::Session> session_;
-  std::string url_;      ///< of the session
-  std::string cluster_;  ///< its short ID
+  std::vector<std::string> missing_;  ///< the hosts that are unreachable or could not join
+  HostsCluster cluster_;
 };
 
 }  // namespace
 
-Status set_up_cluster(const std::vector<client::SshAddress>& addresses,
-                      const AdditionOptions& options, const client::Voice& voice) {
-  const Result<config::Folders> folders = cli::own_folders();
-  if (!folders.ok()) return folders.error();
-  // A mistake in gpl.toml is reported before any host is changed.
-  if (const auto settings = cli::own_configuration(folders.value()); !settings.ok())
-    return settings.error();
-  return ClusterSetup(folders.value(), options, voice).run(addresses);
+Status set_up_cluster(const std::vector<client::SshAddress>& addresses, const SetupOptions& options,
+                      const config::Folders& folders, const client::Voice& voice) {
+  return ClusterSetup(folders, options, voice).run(addresses);
+}
+
+int report_other_clusters() {
+  const Result<attempt::DeviceLedger> ledger = attempt::DeviceLedger::open();
+  if (!ledger.ok()) return 0;
+  std::set<std::string> users;
+  for (const posix::Fd& file : ledger.value().other_lenders(probe::host_name()))
+    if (const auto load = attempt::DeviceLedger::read_load(file.get())) users.insert(load->holder);
+  users.erase("gpl");  // The system worker is reported separately, and isolates its jobs.
+  if (users.empty()) return 0;
+  const std::string user = printable(*users.begin());
+  return cli::print(
+      "a cluster of " + printable(in_words({users.begin(), users.end()})) +
+      " already runs here. Yours shares the machine with it, and has a separate queue\n"
+      "for one queue, run 'gpl init --remove', and ask " +
+      user + " for 'gpl invite'. Your jobs would then run in the account of " + user +
+      ", who could read the files that you send\n");
 }
 
 }  // namespace gpl::startup

@@ -25,8 +25,8 @@ std::optional<bool> sets_peers(std::string_view text) {
   return std::ranges::count(table.value().keys(), "peers") > 0;
 }
 
-/// Inserts `setting`, and turns the lines of an earlier `peers` into comments. The parser decides
-/// where those are, so the same word in a string or a table is left alone.
+/// Inserts `setting` unless it is empty, and turns the lines of an earlier `peers` into comments.
+/// The parser decides where those are, so the same word in a string or a table is left alone.
 std::string with_peers_setting(const std::string& text, const std::string& setting) {
   if (sets_peers(text) != true) return setting + "\n" + text;
   std::size_t start = 0;
@@ -43,7 +43,7 @@ std::string with_peers_setting(const std::string& text, const std::string& setti
   std::string edited = text.substr(0, start);
   for (const std::string_view line : split_lines(std::string_view(text).substr(start, end - start)))
     edited.append("# ").append(line).append("\n");
-  return edited + setting + "\n" + text.substr(end);
+  return edited + setting + (setting.empty() ? "" : "\n") + text.substr(end);
 }
 
 /// Keeps the file's mode, and symbolic links that lead to it.
@@ -108,6 +108,30 @@ Status list_in_configuration(const std::vector<std::string>& urls, bool keeps_li
 }
 
 }  // namespace
+
+Status remove_from_default_cluster(const std::vector<client::SshAddress>& addresses,
+                                   const config::Folders& folders, const client::Voice& voice) {
+  const Result<config::Configuration> settings = cli::own_configuration(folders);
+  if (!settings.ok()) return settings.error();
+  const config::Meeting& meeting = settings.value().meeting;
+  std::vector<std::string> peers = meeting.peers;
+  std::ranges::copy_if(meeting.ssh_peers, std::back_inserter(peers), [&](const std::string& url) {
+    const Result<client::SshAddress> address = client::SshAddress::parse(url);
+    return !address.ok() || std::ranges::count(addresses, address.value()) == 0;
+  });
+  if (peers.size() == meeting.peers.size() + meeting.ssh_peers.size()) return success();
+  const std::string file = folders.configuration + "/gpl.toml";
+  const std::string setting = peers.empty() ? "" : "peers = " + Json(peers).dump();
+  if (const Status written = write_peers_setting(file, setting); !written.ok())
+    return Error{Code::io, "cannot update " + file + ": " + written.error().message +
+                               "\nremove the hosts from 'peers' there"};
+  voice.say(peers.empty() ? "'peers' is now a comment in " + file
+                          : "set " + setting + " in " + file);
+  if (meeting.peers.empty() && !peers.empty() && peers.front() != meeting.ssh_peers.front())
+    voice.complain("your commands now use " + peers.front() +
+                   ", which counts you as another user. Refer to earlier jobs by number");
+  return success();
+}
 
 Status make_default_cluster(const std::string& cluster, const std::vector<std::string>& urls,
                             const config::Folders& folders, const client::Voice& voice) {

@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "gpl/client/ssh_address.h"
 #include "gpl/client/voice.h"
 #include "gpl/config/folders.h"
 
@@ -13,5 +14,9 @@ namespace gpl::startup {
 /// who owns a job. Fails if a peer on this machine takes precedence.
 Status make_default_cluster(const std::string& cluster, const std::vector<std::string>& urls,
                             const config::Folders& folders, const client::Voice& voice);
+
+/// Removes these hosts from `peers` in gpl.toml. The earlier value stays as a comment.
+Status remove_from_default_cluster(const std::vector<client::SshAddress>& addresses,
+                                   const config::Folders& folders, const client::Voice& voice);
 
 }  // namespace gpl::startup

@@ -232,16 +232,7 @@ Status install(cli::ParsedOptions options, std::span<const cli::OptionRow> rows)
   return lingers;
 }
 
-Status uninstall() {
-  const Result<config::Folders> folders = cli::own_folders();
-  if (!folders.ok()) return folders.error();
-  const Result<Registration> found = find_registration(folders.value());
-  if (!found.ok()) return found.error();
-  const Registration& registration = found.value();
-  if (::access(registration.path.c_str(), F_OK) != 0 && errno == ENOENT) {
-    cli::complain("nothing to uninstall: " + registration.path + " does not exist");
-    return success();
-  }
+Status unregister(const Registration& registration) {
   if (registration.is_systemd) {
     if (Status reached = check_manager(registration); !reached.ok()) return reached;
     (void)run_manager(registration.stop);
@@ -254,6 +245,20 @@ Status uninstall() {
   if (::unlink(registration.path.c_str()) != 0 && errno != ENOENT)
     return posix::io_error("cannot remove " + registration.path);
   if (registration.is_systemd) (void)run_manager({"systemctl", "--user", "daemon-reload"});
+  return success();
+}
+
+Status uninstall() {
+  const Result<config::Folders> folders = cli::own_folders();
+  if (!folders.ok()) return folders.error();
+  const Result<Registration> found = find_registration(folders.value());
+  if (!found.ok()) return found.error();
+  const Registration& registration = found.value();
+  if (::access(registration.path.c_str(), F_OK) != 0 && errno == ENOENT) {
+    cli::complain("nothing to uninstall: " + registration.path + " does not exist");
+    return success();
+  }
+  if (Status removed = unregister(registration); !removed.ok()) return removed;
   cli::complain("removed " + registration.path +
                 " and stopped its worker. Running jobs continue; 'gpl worker --detach' reattaches "
                 "to them");
@@ -351,5 +356,13 @@ int report_worker_persistence() {
 }
 
 int uninstall_worker() { return exit_code_of(uninstall()); }
+
+Status remove_worker_service() {
+  const Result<config::Folders> folders = cli::own_folders();
+  if (!folders.ok()) return folders.error();
+  const Result<Registration> found = find_registration(folders.value());
+  return found.ok() && ::access(found.value().path.c_str(), F_OK) == 0 ? unregister(found.value())
+                                                                       : success();
+}
 
 }  // namespace gpl::startup

@@ -1,6 +1,11 @@
 """A laptop and servers without gpl, for an ordinary user. They share no files and have no service manager."""
 import contextlib
+import os
+import pathlib
 import shutil
+import signal
+import socket
+import struct
 
 from conftest import NOBODY
 from machines import machines
@@ -44,7 +49,8 @@ def empty_servers(gpl, count):
             for other in set(hosts) - {host}:
                 host.hide(other)
         for server in servers:
-            directory = Sshd(server).admit(laptop, "User ana").directory
+            server.sshd = Sshd(server).admit(laptop, "User ana")
+            directory = server.sshd.directory
             for name, line in (("passwd", f"ana:x:{NOBODY}:{NOBODY}::{server.home}:{directory}/shell\n"),
                                ("shadow", "ana:*:::::::\n")):
                 (directory / name).write_text(line + (directory / name).read_text())
@@ -56,3 +62,27 @@ def empty_servers(gpl, count):
 
 def init(laptop, *words, code=0, **options):
     return refused(laptop, "init", *words, code=code, **options)
+
+
+def files_of_gpl(server):
+    """Lists what gpl has stored in the account. The tests write gpl.toml."""
+    roots = (server.home / ".local", server.config, server.base / "state")
+    return [path for root in roots for path in root.rglob("*") if not path.is_dir() and path.name != "gpl.toml"]
+
+
+def switch_off(server):
+    """Kills the peer, and makes every later ssh command fail at once."""
+    with socket.socket(socket.AF_UNIX) as connection:
+        connection.connect(str(next(server.base.glob("state/gpl/*/peer.sock"))))
+        pid = struct.unpack("3i", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
+    os.kill(pid, signal.SIGKILL)
+    server.sshd.drop_connections()
+    server.sshd.process.kill()
+
+
+def give_program(laptop, binary, suffix=b""):
+    """Replaces the laptop's gpl. With a suffix, it is another build of the same version."""
+    new = laptop.program.with_name("new")
+    new.write_bytes(pathlib.Path(binary).read_bytes() + suffix)
+    new.chmod(0o755)
+    new.replace(laptop.program)

@@ -3,6 +3,7 @@
 #include <span>
 
 #include "gpl/cli/option_table.h"
+#include "gpl/core/result.h"
 
 /// Has the user's service manager, systemd or launchd, run the worker.
 namespace gpl::startup {
@@ -13,6 +14,8 @@ int install_worker(cli::ParsedOptions options, std::span<const cli::OptionRow> r
 /// `gpl worker uninstall`. Returns the exit code.
 int uninstall_worker();
 
+/// Uninstalls the worker's service, if the account has one.
+Status remove_worker_service();
 /// Starts the installed worker. If there is none, installs one, provided that it would outlive an
 /// ssh connection. Returns the exit code.
 int start_worker_service();

@@ -1,0 +1,123 @@
+"""gpl init --upgrade and --remove from a laptop, against real sshds. tests/upgrade starts from a real release."""
+import json
+
+import pytest
+from conftest import eventually
+from empty_servers import ALL, empty_servers, files_of_gpl, give_program, init, provide, switch_off
+from members import ok, refused
+
+TWO = ALL[:2]
+
+
+@pytest.fixture
+def lab(gpl):
+    with empty_servers(gpl, 2) as (laptop, lab1, lab2):
+        laptop.settings.unlink()
+        init(laptop, *TWO)
+        yield laptop, lab1, lab2
+
+
+def test_an_upgrade_restarts_each_server_while_jobs_run(lab):
+    laptop, *servers = lab
+    jobs = [ok(laptop, "submit", "--on", each.name, "--", "sh", "-c",
+               f"touch {each.home}/began; until [ -e {each.home}/gate ]; do sleep 0.05; done") for each in servers]
+    eventually(lambda: all((each.home / "began").exists() for each in servers))
+    assert init(laptop, "--upgrade").count("already runs") == 2
+    give_program(laptop, laptop.program, b"another build")
+    report = init(laptop, "--upgrade")
+    assert report.index("upgraded lab2") < report.index("upgraded lab1"), "the leader is last"
+    for each in servers:
+        assert each.program.read_bytes() == laptop.program.read_bytes()
+        (each.home / "gate").touch()
+    ok(laptop, "wait", *jobs)
+    assert json.loads(ok(laptop, "status", "--json", "last"))["jobs"][0]["job"] == int(jobs[-1])
+
+
+def test_an_upgrade_keeps_a_gpl_that_a_binary_cannot_replace(lab):
+    laptop, _, lab2 = lab
+    before = lab2.program.read_bytes()
+    broken = laptop.work / "broken"
+    broken.write_bytes(before[:4096])
+    assert "the upgrade has stopped at lab2" in init(laptop, "--upgrade", "--binary", broken, code=1)
+    assert lab2.program.read_bytes() == before and [each.name for each in lab2.program.parent.iterdir()] == ["gpl"]
+    assert ok(laptop, "run", "--on", "lab2", "--", "hostname") == "lab2"
+
+
+def test_removal_deletes_everything_but_only_after_jobs_and_downloads(lab):
+    laptop, lab1, lab2 = lab
+    held = ok(laptop, "submit", "--label", "is=absent", "--allow-pending", "--", "true")
+    assert "nothing was removed, because the cluster has 1 unfinished job" in init(laptop, "--remove", code=1)
+    ok(laptop, "cancel", held)
+    ok(laptop, "run", "--on", "lab2", "--out", "fetched", "--", "sh", "-c", "echo 1 > fetched")
+    ok(laptop, "run", "--on", "lab1", "--", "sh", "-c", "echo weights > model")
+    report = init(laptop, "--remove", code=1)
+    assert "the output files of 1 job may be the only copy" in report and "gpl remains on lab1," in report
+    assert files_of_gpl(lab2) == []
+    assert ok(laptop, "run", "--", "hostname") == "laptop"
+    ok(lab1, "get", "L1")
+    assert (lab1.work / "model").read_text() == "weights\n"
+    init(laptop, "--remove", "--force", "ssh://lab1")
+    assert files_of_gpl(lab1) == []
+    assert "job 1 ran on" in init(laptop, *TWO)
+
+
+def test_an_interrupted_upgrade_and_removal_can_be_repeated(lab):
+    laptop, lab1, lab2 = lab
+    give_program(laptop, laptop.program, b"another build")
+    settings = lab2.settings.read_text()
+    lab2.settings.write_text("cpus = [")
+    assert "stopped at lab2" in init(laptop, "--upgrade", code=1)
+    lab2.settings.write_text(settings)
+    assert init(laptop, "--upgrade").count("upgraded lab") == 2
+    ok(lab1, "__service", "prepare-removal")
+    ok(lab1, "leave")
+    assert "counts you as another user" in init(laptop, "--remove", "ssh://lab1")
+    assert files_of_gpl(lab1) == []
+
+
+def test_removal_is_refused_before_it_would_strand_a_job_or_a_worker(gpl):
+    with empty_servers(gpl, 2) as (laptop, _, lab2):
+        init(laptop, "--role", "worker", *TWO)
+        assert "not upgrading lab2" in init(laptop, "--upgrade")
+        assert "only machines with the role worker would remain: lab2" in init(laptop, "--remove", code=1)
+        ok(laptop, "submit", "--on", "lab2", "--", "sh", "-c", f"touch {lab2.home}/began; exec sleep 600")
+        eventually((lab2.home / "began").exists)
+        assert "jobs are running on lab2" in init(laptop, "--remove", *TWO, code=1)
+        init(laptop, "--remove", "--force", *TWO)
+        assert files_of_gpl(lab2) == []
+
+
+def test_one_server_is_removed_with_its_service_and_can_return(lab):
+    laptop, _, lab2 = lab
+    unit = lab2.config / "systemd/user/gpl-worker.service"
+    lab2.command("install", "-D", "-o", "nobody", "/dev/null", unit, check=True)
+    lab2.command("chown", "-R", "nobody", lab2.config, check=True)
+    provide(lab2.bin, systemctl='[ "$2" != start ]')
+    init(laptop, "--remove", "ssh://lab2")
+    assert files_of_gpl(lab2) == []
+    assert ok(laptop, "peers", "--quiet") == "lab1" and '\npeers = ["ssh://lab1"]' in laptop.settings.read_text()
+    provide(lab2.bin, systemctl="exit 1")
+    init(laptop, *TWO)
+    assert ok(laptop, "run", "--on", "lab2", "--", "hostname") == "lab2"
+
+
+def test_the_next_command_says_how_to_continue_without_the_first_server(lab):
+    laptop, lab1, _ = lab
+    eventually(lambda: "on two machines" in ok(laptop, "status"), 30)
+    switch_off(lab1)
+    advice = "lab1 is unreachable. Start it, or run 'gpl peers recover'"
+    eventually(lambda: advice in ok(laptop, "status"), 30)
+    assert "lab2 is now the leader" in refused(laptop, "peers", "recover", code=0)
+    assert ok(laptop, "run", "--", "hostname") == "lab2"
+    assert "the cluster works, but without lab1" in init(laptop, code=1)
+    assert "nothing was removed" in init(laptop, "--remove", code=1)
+    init(laptop, "--remove", "--force", "ssh://lab1", code=1)
+    assert '\npeers = ["ssh://lab2"]' in laptop.settings.read_text()
+
+
+def test_a_colleague_learns_of_the_cluster_that_exists(gpl):
+    with empty_servers(gpl, 1) as (laptop, lab1):
+        own = {"XDG_CONFIG_HOME": f"{lab1.base}/root-config", "XDG_STATE_HOME": f"{lab1.base}/root-state"}
+        lab1.command(gpl, "worker", "--detach", "--listen", "127.0.0.1:7500", env=own, check=True)
+        report = init(laptop, "ssh://lab1")
+        assert "a cluster of root already runs here" in report and "who could read the files" in report
