@@ -18,6 +18,9 @@ Each device needs its own ticket. Devices that join under one name are one user,
 the same role. A name that is invited again after a revocation still owns its earlier jobs,
 so do not give it to someone else while those exist.
 
+A worker that is not the system worker runs everybody's jobs in its own account. *gpl invite*
+warns of that if it reaches the cluster through such a peer of yours, here or through ssh.
+
 # ROLES
 
 *observer*

@@ -18,6 +18,9 @@ The peer that issued the ticket must be reachable, and the cluster must have a l
 ticket contains that peer's addresses. Afterwards, commands use any machine with the role
 admin, and keep their list of those machines current.
 
+An ssh:// address in *GPL_PEERS*, or in *peers* of _gpl.toml_, takes precedence over the
+membership, and *gpl join* warns of that.
+
 The membership takes precedence over a shared key. Jobs that this device submitted with such
 a key stay its own. *gpl-leave*(1) removes the membership from the device.
 

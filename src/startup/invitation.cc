@@ -1,6 +1,9 @@
 #include "gpl/startup/invitation.h"
 
+#include "gpl/cli/session.h"
 #include "gpl/client/submission.h"
+#include "gpl/config/system_worker.h"
+#include "startup/cluster_hosts.h"
 
 namespace gpl::startup {
 
@@ -30,6 +33,18 @@ Result<auth::JoinTicket> request_ticket(client::Session& session, roster_change:
                           invited.value().cluster,
                           auth::key_of_bytes(invited.value().machine),
                           addresses};
+}
+
+bool is_peer_of_own_account(const client::Session& session) {
+  if (session.ssh()) {
+    const Result<RemoteInstallation> remote = find_installed(*session.ssh());
+    const Result<SetupHost> host = remote.ok() ? inspect_host(remote.value()) : remote.error();
+    return host.ok() && host.value().own_peer != PeerId{};
+  }
+  const auto* socket = std::get_if<std::string>(&session.peer_place());
+  const Result<config::Folders> folders = cli::own_folders();
+  return socket != nullptr && *socket != config::system_socket && folders.ok() &&
+         !config::is_system_state(folders.value().state);
 }
 
 }  // namespace gpl::startup

@@ -116,8 +116,37 @@ def test_repeating_it_starts_stopped_workers_and_changes_nothing_else(lab):
     assert (unit.read_text(), laptop.settings.read_text()) == before
 
 
+def test_without_hosts_it_starts_the_configured_ones_and_runs_no_job(lab, laptop):
+    last = ok(laptop, "submit", "--", "true")
+    ok(lab[3], "worker", "stop")
+    assert "starting the worker on lab3" in init(laptop)
+    assert f"job {last}" in ok(laptop, "status", "last").lower()
+    assert "GPL_PEERS overrides" in init(laptop, "--remove", code=2, env={"GPL_PEERS": "ssh://other"})
+    laptop.settings.write_text("")
+    assert "gpl worker --detach" in init(laptop, code=2)
+
+
+def test_an_invitation_says_whose_account_runs_the_guests_jobs(lab):
+    for inviter in lab[:2]:
+        assert b"jobs of bob will run in your account" in inviter("invite", "bob", check=True).stderr
+    assert b"your account" not in lab[0]("invite", "eve", "--role", "observer", check=True).stderr
+
+
+def test_joining_says_where_jobs_go(laptop):
+    def join(name):
+        ticket = ok(laptop, "invite", "--peers", "ssh://lab1", name)
+        message = laptop("join", input=ticket.encode(), check=True).stderr.decode()
+        ok(laptop, "leave")
+        return message
+    assert "your jobs still go to ssh://lab1" in join("carol")
+    laptop.settings.write_text("")
+    assert "commands now go to this cluster" in join("dave")
+
+
 @pytest.mark.parametrize("words, message", [
-    ([], "gpl worker --detach"), (["lab1"], "does not start with ssh://"), (["ssh://lab1"] * 65, "at most 64"),
+    (["--force"], "only to --remove"), (["--remove", "--upgrade"], "cannot be combined"),
+    (["--remove", "--force"], "name the hosts"), (["lab1"], "does not start with ssh://"),
+    (["ssh://lab1"] * 65, "at most 64"),
     (["--role", "user", "ssh://lab1"], "worker or admin"), (["--binary", "missing", "ssh://lab1"], "cannot read"),
     (["--binary", os.devnull, "ssh://lab1"], "not a Linux or macOS program")])
 def test_bad_arguments_are_usage_errors(laptop, words, message):

@@ -79,6 +79,23 @@ std::string join_fault(const ParsedOptions& options) {
                "arguments. To join with the shared key, run 'gpl worker --join'";
 }
 
+/// Returns the warning if an ssh:// route takes precedence over the membership, or "".
+std::string format_earlier_route(const config::Folders& folders) {
+  const auto format = [](const std::string& peers, const std::string& remedy) {
+    return "warning: your jobs still go to " + peers + ". To use this membership instead, " +
+           remedy;
+  };
+  if (const std::string named = cluster_choice({}).peers; !named.empty())
+    return named.find(client::SshAddress::scheme) == named.npos ? ""
+                                                                : format(named, "unset GPL_PEERS");
+  const Result<config::Configuration> settings = cli::own_configuration(folders);
+  if (!settings.ok() || settings.value().meeting.ssh_peers.empty() ||
+      ::access((folders.state + "/peer/identity").c_str(), F_OK) == 0)
+    return "";
+  return format(joined(settings.value().meeting.ssh_peers, ","),
+                "remove 'peers' from " + folders.configuration + "/gpl.toml");
+}
+
 int do_join(Call& call) {
   const auto failed = [](const Error& error) {
     complain("join: " + error.message);
@@ -96,6 +113,10 @@ int do_join(Call& call) {
   std::string line = "joined cluster " + peer::short_name(ticket.value().cluster) + " as " +
                      member.name + " (" + std::string(enumerator_name(member.role)) + ")";
   if (member.expires_at) line += " until " + client::local_time(*member.expires_at);
+  const std::string earlier_route =
+      member.role == MemberRole::worker ? "" : format_earlier_route(folders.value());
+  if (member.role != MemberRole::worker && earlier_route.empty())
+    line += ". Your commands now go to this cluster";
   const std::string start = config::is_system_state(folders.value().state)
                                 ? "'sudo systemctl start gpl-worker'"
                                 : "'gpl worker --detach'";
@@ -103,6 +124,7 @@ int do_join(Call& call) {
   if (member.role == MemberRole::admin)
     line += ". To add this machine if no worker runs here yet, run " + start;
   call.voice.say(line);
+  if (!earlier_route.empty()) complain(earlier_route);
   if (const auto own = config::read_membership(folders.value().state).value_or(std::nullopt);
       own && own->is_worker && !own->person.empty())
     complain(

@@ -10,4 +10,8 @@ namespace gpl::startup {
 Result<auth::JoinTicket> request_ticket(client::Session& session, roster_change::Invite invite,
                                         const client::Voice& voice);
 
+/// Whether the session's peer runs in the caller's own account, here or on the ssh host. Its jobs
+/// then do too, whoever submits them.
+bool is_peer_of_own_account(const client::Session& session);
+
 }  // namespace gpl::startup
