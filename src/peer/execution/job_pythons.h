@@ -45,9 +45,9 @@ class JobPythons {
   explicit JobPythons(Dependencies deps) : deps_(std::move(deps)) {}
   ~JobPythons() { *ends_ = true; }
 
-  /// Requires an order with a Python. The tasks of a job share the work, and are told in order.
-  /// A function call that follows an equal one closely may be told at once. `again`: as of
-  /// JobTrees::bring.
+  /// Finds the environment of a job that requires Python. Its tasks share one search, and their
+  /// callbacks run in order. For a function call that closely follows an equal one, the callback
+  /// may run at once. For `again`, see JobTrees::bring.
   void find(const AttemptOrder& order, bool again, Told told);
   /// Requires that the tree is stored. Code::busy: it is being unpacked already.
   /// Dropping the ticket interrupts the work.
