@@ -107,6 +107,20 @@ def test_a_failed_save_appears_in_the_output_of_the_job(start):
     eventually(lambda: b"warning: cannot save the checkpoint" in node("logs", str(job)).stderr, 60)
 
 
+def test_a_warning_waits_until_the_disk_has_space(start):
+    [node] = start(1)
+    ready, filler = node.place.base / "ready", node.place.state / "filler"
+    job = node.submit("--checkpoint", "ck", "--checkpoint-every", "1s", "--", "sh", "-c",
+                      f"mkdir ck; head -c 1M /dev/urandom > model; touch {ready}; "
+                      f"while [ -e {ready} ]; do sleep 0.1; done; mv model ck; sleep 600")
+    eventually(ready.exists)
+    subprocess.run(["sh", "-c", f"cat /dev/zero > {filler}"], stderr=subprocess.DEVNULL)
+    ready.unlink()
+    eventually(lambda: b"the last attempt to save it failed" in node("status", str(job)).stdout, 60)
+    filler.unlink()
+    eventually(lambda: b"warning: cannot save the checkpoint" in node("logs", str(job)).stderr, 20)
+
+
 def test_a_failed_last_save_is_reported(start):
     [node] = start(1)
     done = node("run", "--checkpoint", "ck", "--", "sh", "-c", "mkdir ck; head -c 55M /dev/urandom > ck/model; exit 1")

@@ -103,6 +103,8 @@ class KeptOutput {
   /// `at`: when it was written, if not now.
   std::size_t put(Stream stream, std::string_view bytes, Moment now,
                   std::optional<Instant> at = {});
+  /// Appends a short message of gpl's own to stderr. On a full disk it waits with the job's output.
+  void add_message(std::string_view text, Moment now) { take(Stream::err, text, now); }
   /// The stream's next bytes are nowhere: they had been skipped before they came here.
   void pass_over(Stream stream, std::uint64_t bytes);
 

@@ -269,7 +269,7 @@ void KeptAttempt::warn(const std::string& text) {
 
 void KeptAttempt::tell_user(const std::string& message) {
   const char* newline = order().description.spec.terminal ? "\r\n" : "\n";
-  output_.put(wire::OutputStream::err, "gpl: " + message + newline, site().loop.now());
+  output_.add_message("gpl: " + message + newline, site().loop.now());
 }
 
 /// One that ends at once has its output read once, at its end.
