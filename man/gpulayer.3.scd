@@ -392,9 +392,7 @@ The script and the modules that the program has imported from the job's director
 even if ignore rules exclude them.
 
 A transferred Python environment is examined again as soon as a package is installed or
-removed. Other edits in it reach calls after at most 2 seconds. If preparing a call is slow
-and the environment has no editable installs, that grows to at most 10 seconds while calls
-follow each other within 2 seconds.
+removed. Other edits in it reach calls after at most 2 seconds.
 
 Directories on _sys.path_ outside of the job's directory and the Python environment are
 sent in part: their top-level modules, their packages with an _\_\_init\_\_.py_, and other

@@ -43,7 +43,6 @@ class PreparedCalls {
     Requirement asked;               ///< before the choice of an environment
     std::vector<std::string> paths;  ///< a change to any of these may change the job
     Moment prepared_at;
-    Moment used_at;
     Moment python_expires_at;
     std::int64_t python_stamp = 0;
     StatChecks checks = {};

@@ -19,9 +19,6 @@ namespace {
 constexpr Duration max_reuse_time = seconds(1);
 /// Finding out about an environment takes longer than a call.
 constexpr Duration max_python_age = seconds(2);
-/// During a series of calls, a large environment is examined for at most this share of the time.
-constexpr std::int64_t python_time_divisor = 20;
-constexpr Duration max_python_age_in_series = seconds(10);
 constexpr Duration max_idle_watch_time = seconds(10);
 constexpr std::size_t max_watched_paths = 20'000;
 constexpr std::size_t max_stat_checks = 128;
@@ -31,13 +28,6 @@ constexpr std::size_t max_known_jobs = 256;
 
 std::int64_t stamp_of_python(const SubmissionRequest& request) {
   return request.python ? probe::stamp_of({request.python->environment}) : 0;
-}
-
-/// Editable installs change without an installer, so their age never depends on the time it took.
-Duration python_lifetime(const SubmissionRequest& request, Duration took) {
-  if (!request.python || !request.python->sources.empty()) return max_python_age;
-  return std::clamp(milliseconds(python_time_divisor * took.count_ms), max_python_age,
-                    max_python_age_in_series);
 }
 
 std::string parent_path_of(const std::string& path) {
@@ -134,7 +124,6 @@ Result<PreparedCalls::Prepared> PreparedCalls::prepare(const std::string& key,
   check_for_changes(now);
   auto earlier = known_.extract(key);
   bool has_python = earlier && now < earlier.mapped().python_expires_at &&
-                    now - std::exchange(earlier.mapped().used_at, now) < max_python_age &&
                     earlier.mapped().request->connection == session_.connection() &&
                     earlier.mapped().python_stamp == stamp_of_python(*earlier.mapped().request);
   const auto holds = [](const auto& check) { return state_at(check.first) == check.second; };
@@ -165,7 +154,7 @@ Result<PreparedCalls::Prepared> PreparedCalls::prepare(const std::string& key,
   // The real shape is validated later. Until then, the options of a map must be valid.
   request.job.shape = Array{};
   request.selected_at = posix::wall_clock();
-  Known known{{}, std::move(asked), {}, now, now, now, stamp_of_python(request)};
+  Known known{{}, std::move(asked), {}, now, now, stamp_of_python(request)};
   // The switch to a lock file is announced once.
   const bool has_switched =
       earlier && request.python && *earlier.mapped().request->job.requirement.locked;
@@ -181,10 +170,9 @@ Result<PreparedCalls::Prepared> PreparedCalls::prepare(const std::string& key,
   });
   if (known.is_watched) known.checks = stat_checks_for(request, submission.value().selection());
   // Otherwise a selection that is slow to make would expire before its first reuse.
-  known.used_at = known.prepared_at = session_.loop().now();
+  known.prepared_at = session_.loop().now();
   known.python_expires_at =
-      has_python ? earlier.mapped().python_expires_at
-                 : known.prepared_at + python_lifetime(request, known.prepared_at - now);
+      has_python ? earlier.mapped().python_expires_at : known.prepared_at + max_python_age;
   request.job = submission.value().job();
   known.request = std::make_shared<const SubmissionRequest>(std::move(request));
   if (known_.size() >= max_known_jobs) known_.clear();
