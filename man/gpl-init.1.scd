@@ -19,8 +19,8 @@ and the queue continues while it is offline. SSH in *gpl*(1) describes the addre
 . It looks for your account's peer on each host, or else for a system worker that you may
   use. A running peer is left as it is. Your stopped peer is started as a worker. If no
   host has a peer, the first one creates a cluster. Peers of different clusters are an error.
-. It adds the remaining hosts as *gpl peers add* does; see *gpl-peers*(1). They must reach
-  the cluster's TCP port, and you must be an administrator of the cluster.
+. It adds the remaining hosts as *gpl peers add* does; see *gpl-peers*(1). You must be an
+  administrator of the cluster. For hosts that cannot reach its TCP port, see LINKS.
 . It lists the machines, and runs *uname -n* as the job *gpl-init*. If the cluster is too
   busy to run it within 15 seconds, the job stays queued. A cluster without workers gets no job.
 . It reports whether each host's peer survives logout and reboot, and which peers run an
@@ -34,6 +34,29 @@ unreachable host is skipped if another one has a peer.
 Without hosts, the command uses the ssh:// entries of *peers* in your _gpl.toml_. Those omit
 hosts with the role worker. It refuses that form while *GPL_PEERS* is set. In that form, and
 with *--upgrade*, the job *gpl-init* runs only if a host is added.
+
+# LINKS
+
+Rented containers often have the same private address, and only mapped ports. A host that
+cannot reach the cluster is linked to each earlier host in one of two ways. The links belong
+to the hosts, and need gpl 0.4.0 there.
+
+A public address
+	*--address* names the address and port that the provider maps to a host's port 7457. The
+	host remembers it, and puts it into its tickets.
+
+ssh
+	The new host creates a key, and connects to the user, host name and port that *ssh -G*
+	prints on your machine. Your jump hosts and proxies do not apply. It needs *ssh* and
+	*ssh-keygen*. A line that ends with "gpl-link" in the earlier host's
+	_~/.ssh/authorized_keys_ limits the key to one command, which connects to the peer's port.
+	ssh's host key is not checked, because the peers authenticate each other there.
+
+Links lead only to earlier hosts, so name a host behind NAT last. It cannot be the cluster's
+first host, unless the others reach it in some way. Multi-node jobs do not run across links.
+
+If a host's address or ssh port changes, correct your ssh configuration or *--address*, and
+repeat *gpl init*. *--remove* deletes a host's key from the other hosts in your _gpl.toml_.
 
 # UPGRADING
 
@@ -94,11 +117,11 @@ a home directory that is available only during a login.
 the file as a comment. All other lines, the file's mode and a symbolic link to it are kept.
 The file is saved as UTF-8 with LF line ends. A read-only file is not changed.
 
-If your commands already reach this cluster, they keep that route, so that your jobs keep
-their owner. With a key or a ticket, the file is unchanged. With ssh, new hosts are appended.
+If your commands already reach this cluster, they keep that route. With a key or a ticket, the file is unchanged. With ssh, new hosts are appended.
 
 *GPL_PEERS* and a peer on this machine both take precedence over the file. If they lead to
-another cluster, the former causes a warning and the latter an error.
+another cluster, the former causes a warning and the latter an error. A private queue does
+neither; see *gpl*(1). On the first host, it becomes the cluster.
 
 # OPTIONS
 
@@ -122,6 +145,10 @@ another cluster, the former causes a warning and the latter an error.
 *--role* _ROLE_
 	The role of the hosts that join. With *admin*, the default, they may vote and keep second
 	copies, and your account there administers the cluster. With *worker*, they only run jobs.
+
+*--address* _HOST_*=*_ADDRESS_*:*_PORT_
+	The public address of the peer on _HOST_, which is one of the hosts as you named it, with
+	or without ssh://. See LINKS. May be repeated.
 
 *--quiet*
 	Print only warnings and errors.

@@ -140,7 +140,8 @@ the GPU idle limit, log keys, proofs of checkpoints, jobs that are assigned ahea
 
 Level 5 adds layered inputs, files for each task, patterns and generations of checkpoints,
 job layouts, *--same-path*, copies of the edits in sessions, a record of spawned calls in the history, and
-the status of a peer that is restored or has not caught up.
+the status of a peer that is restored or has not caught up, device keys through ssh, and the
+private queue's shells and job numbers.
 
 A released message keeps its number, and a released struct keeps its fields. A new
 alternative, enumeration value or field is appended and has a level. On this page,
@@ -339,6 +340,8 @@ belongs to the fingerprint of the client's static key (see *KEYS*), whichever pe
 role key the client uses. A client must keep its static key pair to keep access to its
 jobs.
 
+At level 5, a job that is submitted through ssh also belongs to the key of *prove device*.
+
 ## Relays
 
 Some requests must be served by another peer: output, input, signals, *exec in task*,
@@ -387,7 +390,7 @@ Final response
 
 # CLIENT REQUESTS
 
-*0 hello* (oldest protocol, newest protocol, version, user@3, job level@5) _(+)_
+*0 hello* (oldest protocol, newest protocol, version, user@3, job level@5, challenge@5) _(+)_
 	Response: hello. _Version_ is the version of *gpl*, for display. A client on
 	another machine sets _user_ to "NAME@HOST". The peer keeps its first 128 bytes for
 	listings. It does not verify the name and never uses it for authorization. On the
@@ -485,7 +488,7 @@ upload bytes@5, forward for?@5)
 	Response: done.
 
 *15 rerun job* (request, job, again, tasks..., after...@3, parent@4, resumes@4,
-description?@4, secrets...@4, replaced paths...?@4, packages@4)
+description?@4, secrets...@4, replaced paths...?@4, packages@4, shell?@5)
 	Submits a new job with the same description and tree, but with _after_ and _parent_
 	instead of its own. _Tasks_ limits an array to those ranges. A job that had
 	secrets is refused. _Again_ is as in submit job, and _resumes_ as in checkpoint wish.
@@ -767,11 +770,18 @@ takes record@5, batch...@5)
 	Level 5. Peers only. A call has ended, and has left only the record _packed_. Neither is synced
 	yet. The response done allows _next_, the following call of its slot, to start.
 
+*74 prove device* (key, proof)
+	Level 5. No response. A client that connects through ssh sends it first if the peer's
+	hello has a _challenge_, which is a new X25519 public key. _Key_ is the client's static
+	public key, and _proof_ its transmit key of libsodium's crypto_kx with the challenge.
+	The peer ignores a false proof.
+
 # PEER RESPONSES
 
-*0 hello* (oldest protocol, newest protocol, version, user@3, job level@5) _(+)_
+*0 hello* (oldest protocol, newest protocol, version, user@3, job level@5, challenge@5) _(+)_
 	The response to hello. _User_ is "". _Job level_ is the lowest level of the cluster and
-	its keepers. It is 0 if unknown, between peers, and in a request.
+	its keepers. It is 0 if unknown, between peers, and in a request. For _challenge_, see
+	prove device.
 
 *1 done* ()
 	The request succeeded, or all its responses have been sent.
@@ -1023,6 +1033,8 @@ the user, whether the peer survives logout and reboot. gpl 0.2.0 has neither, an
 Since 0.4.0, *gpl \_\_service neighbours* names other users' workers. *gpl \_\_service
 remove* [*force*] deletes the account's installation. It deletes the credentials of a cluster only if
 *gpl \_\_service prepare-removal* ran before the peer left that cluster.
+*gpl \_\_service links* _STEP_ reads and changes the host's links, and *gpl \_\_service forward*
+is the forced command of their keys. See LINKS in *gpl-init*(1).
 
 # KEEPER PROTOCOL
 
@@ -1373,8 +1385,9 @@ wireless, epoch, said at, newest level@3, cluster level@3, never votes@4) _(+)_
 Commands change the replicated state. A log entry of kind command contains a list of them,
 encoded like a message. The field _at_ is the time at which the command was created.
 
-*0 submit* (request, submitter, job, placings..., at, packages@4)
-	Creates a job, with any assignments that can start immediately. _Packages_ is as in
+*0 submit* (request, submitter, job, placings..., at, packages@4, lowest id@5)
+	Creates a job, with any assignments that can start immediately. Its number is at
+	least _lowest id_, which is at most 2^40. _Packages_ is as in
 	submit job, and is empty if the state already has this submitter's list.
 
 *1 place* (job, placing, at)
@@ -1957,7 +1970,7 @@ gpu memory bytes?@4, is awaited?@4)
 *requirement* (gpus, kind?, gpu memory?, gpu share, gpu model, compute capability?, cpus?,
 memory?, frameworks..., environment, on, labels..., python?, data..., checks builds@3,
 platform?@3, built for?@3, image?@3, exclude...@4, avoid?@4,
-locked?@4, hosts?@4, is exclusive@4, same path@5, gpu code?@5, tools?@5)
+locked?@4, hosts?@4, is exclusive@4, same path@5, gpu code?@5, tools?@5, shell?@5)
 	Kinds: cuda, rocm, mps, xpu. Memory sizes are in bytes. _Built for_ is the platform of the
 	uploaded program, and applies if there is no _platform_. _Avoid_ is internal to the
 	scheduler, and a job that has it is refused.
@@ -1986,6 +1999,10 @@ for, serves uv@3, activation@3, os@3, has import hook@4)
 
 *data set* (kind, name, tree, size)
 	Kinds: folder, data, python, arguments, task files@5, tools@5.
+
+*submitting shell* (visible cards, variables...)
+	In a private queue: the submitter's CUDA_VISIBLE_DEVICES, and the variables that a worker
+	would pass on from its own environment. At most 32 KiB.
 
 *tool environment* (root, platform, libc, activation)
 	A conda environment without Python. Its files are the data set of kind tools.
@@ -2078,9 +2095,11 @@ failure?, replicas..., last lines...)
 *dependency* (job, after)
 	After: ok, any, fail, each@3, start@4.
 
-*submitter* (client, peer, uid, person@3, account@4)
+*submitter* (client, peer, uid, person@3, account@4, device@5, counted as@5)
 	_Account_ is the name of _uid_, if _peer_ is a system worker that shares its accounts.
-	Submitters with the same account and user ID are the same user.
+	Submitters with the same account and user ID are the same user. So are those that
+	have the same fingerprint as _device_ or _client_. _Counted as_ replaces the name for
+	fair share and quotas.
 
 *roster* (version, members..., invitations..., key retired at?, first attempt,
 log keys...@4)

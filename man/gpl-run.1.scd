@@ -25,7 +25,8 @@ options on the command line are added to those in the file, and other options ov
 _SCRIPT_ is a Slurm batch script with #SBATCH lines; see *gpl-sbatch*(7).
 
 If a peer runs on this machine or a cluster key is installed, the job is submitted to the
-cluster; see CLUSTER JOBS. Otherwise it is a _local run_: the *gpl* process starts it
+cluster; see CLUSTER JOBS. Without one, an option that needs a cluster starts a private
+queue; see *gpl*(1). Any other job is a _local run_: the *gpl* process starts it
 immediately, and it cannot outlive that process. Its output is not stored. If the terminal
 closes, the files written until then are kept, and the *--out* files are downloaded unless
 *gpl* was killed with SIGKILL.

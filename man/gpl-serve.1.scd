@@ -13,7 +13,7 @@ gpl-serve - run a server as a service that is kept running
 
 A _service_ is a named job that runs a TCP server until it is cancelled. Its tasks are
 called _replicas_, and are restarted when they end. It gets its files, Python environment
-and resources as in *gpl-run*(1). It needs a cluster; see *gpl-worker*(1). For
+and resources as in *gpl-run*(1). Without a cluster, it starts a private queue; see *gpl*(1). For
 _FILE.toml_, see *gpl-job*(5).
 
 Each attempt of a replica gets a free port in *{port}*, *PORT* and *GPL_PORT*; see PORTS

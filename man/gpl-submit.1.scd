@@ -12,8 +12,8 @@ gpl-submit - queue a job and print its number
 
 # DESCRIPTION
 
-*gpl submit* queues the same kind of job as *gpl-run*(1), but does not wait for it. It
-needs a cluster; see *gpl-worker*(1).
+*gpl submit* queues the same kind of job as *gpl-run*(1), but does not wait for it.
+Without a cluster, it starts a private queue; see *gpl*(1).
 
 The job number is printed once the peer has stored the job and its files durably. From
 then on the job survives a crash, a power loss and the closing of your terminal. *gpl submit*

@@ -27,7 +27,8 @@ continue, and new ones are rejected unless *gpl* can make room; see *gpl-data*(1
 
 # CREATING AND JOINING A CLUSTER
 
-If the state directory already belongs to a cluster, the worker rejoins it. Otherwise:
+If the state directory already belongs to a cluster, the worker rejoins it. It also continues
+a private queue, unless it joins another cluster; see *gpl*(1). Otherwise:
 
 *gpl worker*
 	Creates a cluster, and a key if there is none; see *gpl-key*(1). If a peer with the
@@ -689,6 +690,9 @@ _copies/_
 
 _pools/_
 	The tickets and logs of the workers of the pools that this peer drives.
+
+_links/_
+	The routes and the ssh key of LINKS in *gpl-init*(1).
 
 _store/_
 	The staged input files of jobs.

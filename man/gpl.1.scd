@@ -17,7 +17,7 @@ there, and returns its output, result files and exit code. A job is a command in
 language, or a Python function.
 
 Without a cluster, the *gpl* process runs the job itself. This is a _local run_, and it
-needs no configuration and no daemon.
+needs no configuration and no daemon. Work that needs a queue starts one; see PRIVATE QUEUE.
 
 *gpl worker* starts a _peer_, the daemon that makes a machine a member of a cluster. In a
 cluster, jobs are queued and are identified by number. They survive the exit of the client
@@ -216,7 +216,7 @@ _NAME_
 	the newest one. If several have not ended, the command prints them and does nothing.
 	*gpl forget* does the same for several ended jobs. A glob such as 'sweep-\*' selects every
 	match. _NAME_._TASK_ and lists such as *base,sweep.3* work as with numbers. *gpl get*
-	accepts names only in its first argument. Without a cluster, a name means a local run.
+	accepts names only in its first argument. Without a cluster, a name can mean a local run.
 	For the name of a service, see *gpl-serve*(1).
 
 # UNITS
@@ -517,6 +517,36 @@ Labels of a machine
 Input line of *gpl match --stdin*
 	1 MiB.
 
+# PRIVATE QUEUE
+
+If no cluster is configured or found, these start a peer that only you can use: *gpl
+submit*, *serve*, *dev*, *top* and *web*, *sbatch*, Python's *spawn*, and any run or call
+with an option that needs a cluster. A project's defaults never start it, and all other
+runs and calls stay local. Where these pages say that something needs a cluster, the private
+queue is enough, except for *--nodes* above 1, members and pools.
+
+The peer opens no TCP port and creates no key file. It offers what *gpl.toml*(5) says, and
+exits after *queue_idle_time* without a client or an unfinished job. Its history stays, and any
+command that needs the queue starts it again. After a reboot, waiting jobs continue with the
+first such command. *gpl leave* deletes the queue.
+
+A job gets PATH, LANG, VIRTUAL_ENV and the GPU driver's settings from the shell that submits or
+reruns it, up to 32 KiB. It gets only cards in that shell's CUDA_VISIBLE_DEVICES, unless
+_gpl.toml_ lists the devices. Resource limits and the Python environments that *--framework*
+searches are those of the shell that started the peer.
+
+Jobs and local runs share one sequence of numbers. In *gpl get*, *ls*, *compare* and
+*forget*, a number, a name, *last* and *all* cover both. Other commands see only the queue.
+
+No private queue is created inside a job, in a Slurm allocation, where *sbatch --version*
+succeeds or takes over 2 seconds, on a machine with a system worker, or while you have a
+key, a membership or *peers*.
+
+*gpl worker* turns the queue into an ordinary cluster, also while jobs run. A cluster that you
+configure later takes precedence, and *--peers private://* still reaches the queue. Before this
+machine becomes a peer of another cluster, the queue's jobs must have ended. Its data then
+moves to _private/_ in the state directory. To remove it, delete that directory.
+
 # SSH
 
 With *--peers ssh://HOST*, the peer on the host relays everything for the other machines.
@@ -532,6 +562,16 @@ In a list, gpl tries the direct addresses first if it has a key, and then the *s
 addresses in order. The *ssh://* entries of *gpl.toml* are ignored by *gpl worker*, and by
 all commands on a machine where you have a peer. The file can therefore be the same
 everywhere.
+
+Your jobs belong to your login on the host, and also to this machine's _client.key_. Names,
+*last*, *all*, singletons, services and spawned results therefore agree through every host of
+a cluster, and with a key or a ticket. Another user of a shared login gets only that login's
+jobs. A second laptop has another key, unless you copy the file.
+
+Fair share counts your jobs under the name of this machine's previous job, unless an
+administrator has set a quota for the login. An administrator also gets the jobs that were
+submitted without such a key under a login that this machine has used. Both rules consult the
+newest 100,000 jobs. They need gpl 0.4.0 on every machine.
 
 If several login nodes share one name, use the name of the node that runs the peer. When
 you reach another node with the same home directory, the error names the right one.
@@ -870,7 +910,7 @@ These variables affect *gpl* itself. For the variables that a job receives, such
 *GPL_PEERS*
 	Peers to connect to instead of this machine's, as _HOST_[:_PORT_],... It requires a
 	key, except for entries of the form ssh://[_USER_@]_HOST_[:_PORT_]. *--peers* overrides
-	it.
+	it. The value private:// selects the private queue, whose jobs have it set.
 
 *GPL_NO_DEFAULT*
 	Project defaults to ignore, as for *--no-default* in *gpl-run*(1). It applies to all

@@ -92,6 +92,10 @@ line and the closest known key. For size limits, see LIMITS in *gpl*(1).
 	may take to stop, including its *--signal*. An ephemeral worker allows at most half of
 	the time that it reserves for handing back, which is 10 to 150 seconds. Default: "1h".
 
+*queue_idle_time* = "_DUR_"
+	The time without a client or an unfinished job after which the private queue's peer
+	exits; see *gpl*(1). Default: "5m".
+
 *evict_inputs* = *true*|*false*
 	Whether a full disk may cost the last copy of an ended job's inputs. The job can then be
 	rerun only with your current files. See *gpl-data*(1). Default: *false*.

@@ -36,7 +36,8 @@ interpreter's environment, or the worker's Python if the caller is the system Py
 Anything the function prints goes to the caller's standard error.
 
 Without a cluster, calls run on this machine. The results of a map then arrive at its end,
-and *submit* blocks while every CPU is running a call.
+and *submit* blocks while every CPU is running a call. *spawn*, and keywords that need a
+cluster, use a private queue instead; see *gpl*(1).
 
 A remote function can make remote calls; see NESTED CALLS.
 
@@ -147,7 +148,7 @@ f.*options*(options)
 
 *spawn* returns once the cluster has committed the job and has its files and arguments. It
 waits for futures among the arguments, uploads their values, and raises their exceptions.
-It raises *Error* without a cluster, with _stream_ or _no_stage_, and while any machine has
+It raises *Error* without a cluster or a private queue, with _stream_ or _no_stage_, and while any machine has
 a gpl before 0.3.0. _coalesce_ has no effect. The function's printed output stays in its
 log, and _out_ files stay in the cluster until *get*().
 
@@ -163,7 +164,7 @@ job.*result*(timeout=None, trust=False)
 	unreachable, it raises *Error* after a minute.
 
 	Unpickling can run any code, so _trust_ is required for a job that is not your own. You are
-	the same user on every machine as a member, with the same client key, or with a shared
+	the same user on every machine as a member, with the same client key, also through ssh, or with a shared
 	account. Otherwise each worker's local accounts are separate users.
 
 A value of 1 MiB or more is the output file _.gpl/values/result_, and a smaller one is in

@@ -78,7 +78,11 @@ struct Command {
   bool tries_each_job = false;  ///< those that there are, whatever becomes of the others
   int no_peer = 125;            ///< exit code when none can be asked
   int no_job = 1;               ///< when there is none as the words say
+  client::QueueUse queue = client::QueueUse::if_present;
 };
+
+/// The forced command of the key of a link through ssh. Returns the exit code.
+int relay_to_peer_port();
 
 /// All that there are, in the order of gpl --help.
 std::span<const Command* const> commands();

@@ -7,6 +7,7 @@
 
 #include "commands.h"
 #include "gpl/client/current_queue.h"
+#include "gpl/config/private_queue.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/crash_report.h"
 #include "gpl/posix/fd.h"
@@ -214,8 +215,10 @@ int run_in_cluster(const Command& command, Call& call) {
         "expected exactly one job: a number, a name or 'last'. Run 'gpl status' to list jobs");
   if (command.needs != Needs::cluster && words.empty())
     return usage_error(command.name, missing_job_message);
+  const bool adds_peer = &command == &peers_command && !words.empty() && words.front() == "add";
   Result<std::unique_ptr<client::Session>> session =
-      open_session(call.options, call.voice, &command == &peers_command && words.size() == 1);
+      open_session(call.options, call.voice, adds_peer ? client::QueueUse::never : command.queue,
+                   &command == &peers_command && words.size() == 1);
   if (!session.ok()) return complain_of(session.error(), command.no_peer);
   call.session = std::move(session).value();
   if (command.needs == Needs::cluster) return command.run(call);
@@ -299,6 +302,7 @@ int main(int argc, char** argv) {
   gpl::posix::initialize_process(argc, argv);
   const unsigned closed_stdio = gpl::posix::open_missing_stdio();
   if (const auto code = gpl::cmd::run_for_launcher(argv[0], {argv + 1, argv + argc})) return *code;
+  gpl::config::follow_queue_of_job();
   if (const auto code = gpl::slurm_commands::run_by_name(argv[0], {argv + 1, argv + argc}))
     return *code;
   return gpl::cmd::dispatch({argv + 1, argv + argc}, closed_stdio);

@@ -72,6 +72,8 @@ void append_directories(std::string_view directories, std::string& path) {
 std::vector<EnvironmentVariable> worker_variables_for(const AttemptOrder& order,
                                                       const AttemptSite& site) {
   std::vector<EnvironmentVariable> variables = site.job_variables;
+  if (const SubmittingShell* shell = order.description.requirement.shell->get())
+    variables.insert(variables.end(), shell->variables.begin(), shell->variables.end());
   if (*order.description.requirement.image)
     std::erase_if(variables, [](const auto& each) { return !config::is_gpu_setting(each.name); });
   return variables;
@@ -600,7 +602,8 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
     words = {"python3", package.value() + "/gpulayer/_runner.py"};
     source.asked.push_back({"GPL_CALLS", hex_of_bytes(*spec.calls)});
   }
-  if (spec.calls || *spec.batch) add_worker_directories(account.has_value(), source.asked);
+  if (spec.calls || *spec.batch || *order.description.requirement.shell)
+    add_worker_directories(account.has_value(), source.asked);
   const std::string own_program = *job.requirement.image ? program_in_image : posix::own_program();
   if (*spec.is_session) {
     words = {own_program, "__dev", *job.requirement.image ? "image" : "host", spec.name};

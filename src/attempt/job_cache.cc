@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "gpl/artifact/chunk.h"
+#include "gpl/core/owner.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/spawn.h"
@@ -72,17 +73,9 @@ posix::Fd lock_environment(int owner, const std::string& name, int operation) {
   return file;
 }
 
-std::string cache_owner_key(const Submitter& owner) {
-  if (owner == Submitter{}) return local_cache_name;
-  if (!owner.person->empty()) return "member:" + *owner.person;
-  if (!owner.client.empty()) return "client:" + owner.client;
-  return (owner.account->empty() ? "user:" + hex(owner.peer.value) : "account:" + *owner.account) +
-         ":" + std::to_string(owner.uid);
-}
-
 std::string cache_key(const Submitter& owner, const Isolation* isolation) {
   // Code that was cached under one account must not run under another.
-  return cache_owner_key(owner) +
+  return (owner == Submitter{} ? local_cache_name : owner_of(owner)) +
          (isolation != nullptr ? " as " + std::to_string(isolation->account.uid) : "");
 }
 

@@ -114,25 +114,28 @@ FunctionCalls::Told package_events(PackageChannel& channel, std::uint64_t id) {
       [&channel, id](JobId job) { channel.send(id, PackageEvent::taken, job.value); }};
 }
 
-void greet_package(PackageChannel& channel, bool has_cluster, client::CallFormats formats) {
+void greet_package(PackageChannel& channel, bool has_cluster, client::CallFormats formats,
+                   bool offers_queue = false) {
   const FeatureLevel older = formats.packed ? decltype(JobSpec::call_format)::added_in : 1;
   const FeatureLevel level =
       !has_cluster || formats.streamed ? decltype(JobSpec::has_newer_calls)::added_in : older;
-  const Json abilities = {{"packed", formats.packed},
-                          {"streamed", formats.streamed},
-                          {"level", level},
-                          {"variables", true}};
+  const Json abilities = {
+      {"packed", formats.packed},
+      {"streamed", formats.streamed},
+      {"level", level},
+      {"variables", true},
+      {"queue_options", offers_queue ? Json(jobspec::queue_options()) : Json(nullptr)}};
   channel.send(0, PackageEvent::hello, has_cluster ? 1 : 0, abilities.dump());
   channel.flush();
 }
 
 /// Without a cluster, the process runs one job itself and exits.
-Status run_package_job_here(const jobspec::Surroundings& around) try {
+Status run_package_job_here(const jobspec::Surroundings& around, bool is_local) try {
   // While it runs the job it does not see its input end.
   posix::signal_when_parent_ends(SIGTERM);
   const client::Voice voice{false};
   PackageChannel channel(nullptr);
-  greet_package(channel, false, {true, false});
+  greet_package(channel, false, {true, false}, !is_local && std::getenv("GPL_JOB_ID") == nullptr);
   std::vector<std::string> records = PackageChannel::read();
   if (records.size() < 3) return success();
   const Json asked = Json::parse(records.front());
@@ -451,7 +454,7 @@ int serve_package(const client::ClusterChoice& cluster, const client::Voice& voi
     return cli::exit_failed;
   }
   const Status served = session.value() == nullptr
-                            ? run_package_job_here(around.value())
+                            ? run_package_job_here(around.value(), cluster.local)
                             : PackageServer(std::move(around).value(), *session.value()).serve();
   // Without a cluster or after an error, the caller normally continues, and waits for this process.
   pollfd input{STDIN_FILENO, POLLIN, 0};

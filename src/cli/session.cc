@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "gpl/cli/output.h"
+#include "gpl/client/private_queue.h"
 #include "gpl/client/submission.h"
 #include "gpl/config/folders.h"
 #include "gpl/config/project_file.h"
@@ -37,12 +38,23 @@ Result<config::Folders> own_folders() {
   return folders;
 }
 
+std::string format_needs_cluster(const ParsedOptions& options) {
+  const Result<config::Folders> folders = config::user_folders();
+  const std::string obstacle =
+      folders.ok() && !options.has("local") ? client::private_queue_obstacle(folders.value()) : "";
+  return " needs a cluster" +
+         (obstacle.empty() ? "" : ", and gpl starts no private queue because " + obstacle) +
+         ". Run 'gpl worker --detach' to start one on this machine" +
+         (options.has("local") ? ", and omit --local" : "");
+}
+
 Result<config::Configuration> own_configuration(const config::Folders& folders) {
   return config::read_configuration(folders.configuration + "/gpl.toml");
 }
 
-client::ClusterChoice cluster_choice(const ParsedOptions& options) {
+client::ClusterChoice cluster_choice(const ParsedOptions& options, client::QueueUse queue) {
   client::ClusterChoice choice{options.has("local"), options.last("peers")};
+  choice.queue = queue;
   const char* from_environment = std::getenv("GPL_PEERS");
   if (choice.peers.empty() && from_environment != nullptr) choice.peers = from_environment;
   choice.uses_project = std::ranges::none_of(
@@ -53,10 +65,10 @@ client::ClusterChoice cluster_choice(const ParsedOptions& options) {
 
 Result<std::unique_ptr<client::Session>> open_session(const ParsedOptions& options,
                                                       const client::Voice& voice,
-                                                      bool prefers_here) {
+                                                      client::QueueUse queue, bool prefers_here) {
   Result<config::Folders> folders = own_folders();
   if (!folders.ok()) return std::move(folders).error();
-  client::ClusterChoice choice = cluster_choice(options);
+  client::ClusterChoice choice = cluster_choice(options, queue);
   choice.prefers_here = prefers_here;
   return client::need_cluster(choice, folders.value(), voice);
 }

@@ -116,6 +116,8 @@ void read_job_limits(probe::TomlTable& table, Configuration& configuration) {
     take("max_processes", parse_process_limit(std::to_string(*count)), configuration.max_processes);
   if (const auto time = table.string("max_grace", "for example, \"2m\""))
     take("max_grace", parse_duration(*time), configuration.max_grace);
+  if (const auto time = table.string("queue_idle_time", "for example, \"1h\""))
+    take("queue_idle_time", parse_duration(*time), configuration.queue_idle_time);
   if (const auto size = table.string("max_cache_size", "for example, \"100G\""))
     take("max_cache_size", parse_size(*size), configuration.max_cache_bytes);
   if (const auto time = table.string("gpu_idle_limit", "for example, \"1h\"")) {

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "gpl/config/key_file.h"
+#include "gpl/config/private_queue.h"
 #include "gpl/config/system_worker.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
@@ -152,12 +153,18 @@ Status use_state_folder(const std::string& path, const probe::Machine& machine) 
   return posix::replace_file_at(folder.value().get(), machine_file, record.encode());
 }
 
+void use_worker_directories() {
+  for (const auto& [of_worker, name] : {std::pair("GPL_XDG_CONFIG_HOME", "XDG_CONFIG_HOME"),
+                                        std::pair("GPL_XDG_STATE_HOME", "XDG_STATE_HOME")})
+    if (const char* directory = std::getenv(of_worker)) ::setenv(name, directory, 1);
+}
+
 std::vector<OtherPeer> other_peers(const std::string& path) {
   const std::string root = path.substr(0, path.rfind('/') + 1);
   std::vector<OtherPeer> peers;
   for (const std::string& name : folders_in(root)) {
     const std::string other = root + name;
-    if (other != path && posix::exists_at(AT_FDCWD, other + "/peer/identity").value_or(false))
+    if (other != path && has_cluster_peer(other))
       peers.push_back({other, last_user_of(other).name});
   }
   return peers;

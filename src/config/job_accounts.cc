@@ -9,6 +9,7 @@
 
 #include "gpl/config/system_worker.h"
 #include "gpl/config/user_accounts.h"
+#include "gpl/core/owner.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
@@ -72,13 +73,6 @@ Result<JobAccount> shared_account(std::string_view user, const JobAccount& worke
   if (std::ranges::count(account.value().groups, worker.gid) == 0)
     account.value().groups.push_back(worker.gid);
   return account;
-}
-
-/// This text is stored in the account's file `owner`.
-std::string owner_key(const Submitter& owner) {
-  if (!owner.person->empty()) return "member:" + *owner.person;
-  if (!owner.client.empty()) return "client:" + owner.client;
-  return "user:" + hex(owner.peer.value) + ":" + std::to_string(owner.uid);
 }
 
 std::string account_directory(std::uint32_t uid) {
@@ -158,7 +152,8 @@ Result<std::string> find_local_row(const AccountTable& table, std::uint32_t uid)
 Result<std::string> name_of_owner(const Submitter& owner, PeerId self) {
   const Result<AccountTable> table = read_account_table();
   if (!table.ok()) return table.error();
-  std::string key = owner_key(owner);
+  // Whether `account` applies is this machine's choice, below.
+  std::string key = owner_of({owner.client, owner.peer, owner.uid, owner.person});
   if (table.value().rows.contains(key)) return key;
   if (!key.starts_with("user:")) return reserve_account(key);
   if (owner.peer == self)

@@ -237,8 +237,8 @@ std::vector<Finding> check_set_up(const Folders& folders, bool peer_answers) {
     peer = "'gpl run' runs jobs without a queue, because " + system_worker_access_hint();
   } else if (!peer_answers) {
     peer =
-        "none responds on this machine, so 'gpl run' runs jobs without a queue. To queue jobs or "
-        "use 'gpl submit', run: gpl worker";
+        "none responds on this machine, so 'gpl run' runs jobs without a queue. Work that needs "
+        "one uses a private queue. To let other machines join, run: gpl worker";
   }
   findings.push_back({Level::ok, "peer", peer});
   return findings;

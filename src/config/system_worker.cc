@@ -6,6 +6,7 @@
 
 #include "gpl/config/key_file.h"
 #include "gpl/config/membership_file.h"
+#include "gpl/config/private_queue.h"
 #include "gpl/probe/machine.h"
 
 namespace gpl::config {
@@ -23,8 +24,8 @@ bool is_system_state(const std::string& state_directory) {
 bool uses_system_worker(const Folders& folders) {
   const auto exists = [](const std::string& path) { return ::access(path.c_str(), F_OK) == 0; };
   return system_worker_access() == SystemWorkerAccess::granted &&
-         !exists(key_file_path(folders.configuration)) &&
-         !exists(folders.state + "/peer/identity") && !exists(membership_path(folders.state));
+         !exists(key_file_path(folders.configuration)) && !has_cluster_peer(folders.state) &&
+         !exists(membership_path(folders.state));
 }
 
 std::string system_worker_access_hint() {

@@ -6,6 +6,7 @@
 
 #include "gpl/attempt/task_lines.h"
 #include "gpl/client/fetch_attachment.h"
+#include "gpl/client/private_queue.h"
 #include "gpl/core/grid.h"
 #include "gpl/core/job_fields.h"
 #include "gpl/jobspec/ignored_options.h"
@@ -155,6 +156,7 @@ Result<JobId> submit_session_from(client::Session& peer, const client::ChosenJob
   jobspec::warn_of_ignored_options(read.value(), jobspec::RunMode::detached);
   wire::RerunJob request{id.value(), origin.job.id};
   request.description = Boxed(job);
+  request.shell = client::shell_for(peer);
   request.secrets = submission.value().secrets;
   client::NotTaken progress(peer, nullptr, voice);
   const Result<wire::Submitted> submitted = peer.ask_for<wire::Submitted>(request);

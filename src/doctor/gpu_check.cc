@@ -11,6 +11,7 @@
 #include "gpl/cli/session.h"
 #include "gpl/config/job_environment.h"
 #include "gpl/core/text.h"
+#include "gpl/core/visible_cards.h"
 #include "gpl/peer/identity.h"
 #include "gpl/probe/device_probe.h"
 #include "gpl/probe/python_env.h"
@@ -50,7 +51,7 @@ Result<PeerView> survey_without_worker(const config::Folders& folders) {
   probe::DeviceReport report = probe::probe_devices(options);
   // The checks are local runs, which get only these cards.
   if (!cli::own_configuration(folders).value_or({}).has_devices)
-    config::keep_visible_cards(config::inherited_visible_cards(), report.accelerators);
+    keep_visible_cards(config::inherited_visible_cards(), report.accelerators);
   PeerView machine;
   machine.host = std::move(report.host);
   machine.accelerators = std::move(report.accelerators);

@@ -5,6 +5,7 @@
 
 #include "gpl/config/job_environment.h"
 #include "gpl/core/text.h"
+#include "gpl/core/visible_cards.h"
 #include "gpl/posix/spawn.h"
 
 namespace gpl::engine {
@@ -12,12 +13,12 @@ namespace {
 
 using posix::value_in;
 
-using Grant = config::ListedDevice;
+using Grant = ListedDevice;
 using Grants = std::vector<Grant>;
 
 Grants select_devices(const Grants& cards, std::string_view list) {
   Grants selected;
-  for (const Grant& grant : config::resolve_device_list(list, cards))
+  for (const Grant& grant : resolve_device_list(list, cards))
     if (std::ranges::count(selected, grant.name, &Grant::name) == 0) selected.push_back(grant);
   return selected;
 }

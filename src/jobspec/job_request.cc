@@ -295,23 +295,48 @@ Result<JobRequest> read_job_request(const std::string& command,
   return asked.ok() ? std::move(asked) : usage(asked.error().message);
 }
 
-std::string needing_cluster(const JobRequest& asked) {
+static std::string option_needing_cluster(const cli::ParsedOptions& options) {
   for (const JobOption& option : job_options) {
-    if (option.needs == JobOption::Requires::nothing || !asked.options.has(option.row.name))
-      continue;
-    const std::string value = asked.options.last(option.row.name);
+    if (option.needs == JobOption::Requires::nothing || !options.has(option.row.name)) continue;
+    const std::string value = options.last(option.row.name);
     const bool is_set = option.type == JobOption::Type::integer
                             ? number_in<std::uint64_t>(value) != 0
                             : !value.empty();
     if (option.needs == JobOption::Requires::cluster || is_set)
       return "--" + std::string(option.row.name);
   }
+  return "";
+}
+
+std::string needing_cluster(const JobRequest& asked) {
+  if (std::string option = option_needing_cluster(asked.options); !option.empty()) return option;
   if (begin_time_of(asked.job.spec)) return "--begin";
   if (*asked.job.spec.batch && *(*asked.job.spec.batch)->is_singleton)
     return "--dependency=singleton";
   const bool of_jobs = std::any_of(asked.data.begin(), asked.data.end(),
                                    [](const client::DataWish& wish) { return !wish.job.empty(); });
   return of_jobs ? "--data JOB:PATH" : "";
+}
+
+bool needs_queue(const JobRequest& asked) {
+  if (needing_cluster(asked).empty()) return false;
+  JobRequest local = asked;
+  drop_queue_defaults(local);
+  return !needing_cluster(local).empty();
+}
+
+bool call_needs_queue(const cli::ParsedOptions& options) {
+  return !option_needing_cluster(options).empty() ||
+         std::ranges::any_of(options.all("data"), [](const std::string& value) {
+           return !client::parse_data(value).value_or({}).job.empty();
+         });
+}
+
+std::vector<std::string> queue_options() {
+  std::vector<std::string> names;
+  for (const JobOption& option : job_options)
+    if (option.needs != JobOption::Requires::nothing) names.emplace_back(option.row.name);
+  return names;
 }
 
 void forward_variables(JobSpec& spec, const config::Configuration& configuration) {
@@ -381,8 +406,8 @@ Result<SubmittedJob> submit_request(const JobRequest& asked, const client::Voice
   if (!asked.options.has("notify")) request.value().job.notify = configuration.notify;
   if (asked.job.spec.staging != StagingMode::none)
     request.value().listing = client::begin_listing(here);
-  Result<std::unique_ptr<client::Session>> session =
-      client::need_cluster(cli::cluster_choice(asked.options), folders, voice);
+  Result<std::unique_ptr<client::Session>> session = client::need_cluster(
+      cli::cluster_choice(asked.options, client::QueueUse::create), folders, voice);
   if (!session.ok()) return std::move(session).error();
   size_batch_job(session.value().get(), asked, request.value().job, voice);
   client::choose_python(request.value(), false, voice);
@@ -414,8 +439,7 @@ Result<JobRequest> read_function_job(const cli::ParsedOptions& options, bool has
   if (!asked.ok()) return asked.error();
   if (!has_cluster) drop_queue_defaults(asked.value());
   if (const std::string option = needing_cluster(asked.value()); !has_cluster && !option.empty())
-    return Error{Code::invalid, option + cli::needs_cluster_message +
-                                    (options.has("local") ? ", and omit --local" : "")};
+    return Error{Code::invalid, option + cli::format_needs_cluster(options)};
   return asked;
 }
 

@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "gpl/core/text.h"
+#include "gpl/net/ssh_link.h"
 #include "net/socket_address.h"
 
 namespace gpl::net {
@@ -82,7 +83,7 @@ Result<std::vector<PeerAddress>> parse_peer_addresses(std::string_view text) {
 }
 
 std::string to_text(const PeerAddress& address) {
-  const bool v6 = address.host.find(':') != std::string::npos;
+  const bool v6 = address.host.find(':') != std::string::npos && !is_ssh_link(address);
   const std::string host = v6 ? "[" + address.host + "]" : address.host;
   return host + ":" + std::to_string(address.port);
 }

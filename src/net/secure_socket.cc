@@ -13,6 +13,7 @@
 #include <optional>
 #include <utility>
 
+#include "gpl/net/ssh_link.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/loop_state.h"
 #include "gpl/posix/socket.h"
@@ -176,6 +177,13 @@ struct SecureDialer::State : std::enable_shared_from_this<SecureDialer::State> {
 
  private:
   Status dial(const PeerAddress& address) {
+    if (is_ssh_link(address)) {
+      Result<posix::Fd> socket = open_ssh_link(address);
+      if (!socket.ok()) return Error{Code::not_found, where_ + ": " + socket.error().message};
+      ssh_link_ = address;
+      greet(std::move(socket).value());
+      return success();
+    }
     const Result<SocketAddress> name = tcp_address(address);
     if (!name.ok()) return name.error();
     const int family = name.value().protocol().family();
@@ -202,6 +210,7 @@ struct SecureDialer::State : std::enable_shared_from_this<SecureDialer::State> {
     if (!made.ok()) {
       return tell(Error{made.error().code, where_ + ": " + made.error().message});
     }
+    if (ssh_link_) made.value().remote = *ssh_link_;
     // A dial of a port of one's own that nobody listens on may meet itself (RFC 9293, simultaneous
     // open).
     if (made.value().local == made.value().remote) {
@@ -227,6 +236,7 @@ struct SecureDialer::State : std::enable_shared_from_this<SecureDialer::State> {
 
   posix::Loop& loop_;
   std::string where_;
+  std::optional<PeerAddress> ssh_link_;
   std::optional<auth::Call> call_;
   Done done_;
   posix::Timer deadline_;
@@ -239,7 +249,7 @@ struct SecureDialer::State : std::enable_shared_from_this<SecureDialer::State> {
 SecureDialer::SecureDialer(posix::Loop& loop, const PeerAddress& address, auth::Call call,
                            Duration at_most, Done done)
     : state_(std::make_shared<State>(loop, address, std::move(call), std::move(done))) {
-  state_->limit_to(at_most);
+  state_->limit_to(is_ssh_link(address) ? std::max(at_most, ssh_link_timeout) : at_most);
   state_->start(address);
 }
 

@@ -9,6 +9,7 @@
 #include <utility>
 #include <variant>
 
+#include <array>
 #include "gpl/attempt/cache_eviction.h"
 #include "gpl/config/folders.h"
 #include "gpl/core/slot_return.h"
@@ -51,10 +52,16 @@ Result<posix::Fd> lock(const std::string& state_folder, Duration patience = mill
                    "). Run 'gpl status' to see it, or 'gpl worker restart' to restart it"};
 }
 
+/// Besides "peer", and the cache "unpacked".
+constexpr const char* data_directories[] = {"/attempts", "/mirrors", "/copies",
+                                            "/forget",   "/store",   "/secrets"};
+
 /// "left" goes last, because it marks the removal as unfinished.
 Status remove_cluster_data(const std::string& state_folder) {
-  for (const char* name :
-       {"/attempts", "/mirrors", "/copies", "/forget", "/store", "/unpacked", "/secrets", "/left"})
+  for (const char* name : data_directories)
+    if (Status removed = posix::remove_tree_at(AT_FDCWD, state_folder + name); !removed.ok())
+      return removed;
+  for (const char* name : {"/unpacked", "/left"})
     if (Status removed = posix::remove_tree_at(AT_FDCWD, state_folder + name); !removed.ok())
       return removed;
   return success();
@@ -72,7 +79,9 @@ struct Peer::State {
               options.state_folder,
               [this](const std::string& line) { options.log(PeerOptions::Matter::trouble, line); },
               [this](const std::string& line) { options.log(PeerOptions::Matter::event, line); },
-              options.ephemeral.has_value()} {}
+              options.ephemeral.has_value()} {
+    if (options.private_queue) local.reserve_job_number = options.private_queue->reserve_job_number;
+  }
 
   Status build();
   Status start();
@@ -81,6 +90,8 @@ struct Peer::State {
   bool is_settling() const;
   void leave(const std::function<void(Status)>& done);
   void stop();
+  bool has_unfinished_jobs();
+  void stop_when_idle(Moment busy_at);
   bool has_jobs_ahead();
   void return_jobs_and_stop(Moment deadline);
   void terminate(std::function<bool()> is_shutting_down);
@@ -109,6 +120,7 @@ struct Peer::State {
   posix::Timer without_leader;  ///< it serves all the same
   posix::Timer last_words;
   posix::Timer returning_jobs;
+  posix::Timer idle_check;
   Ticket ticket;
 };
 
@@ -117,16 +129,19 @@ Status Peer::State::build() {
   if (!own.ok()) return std::move(own).error();
   Result<Roster> roster = read_roster(local.state_folder);
   if (!roster.ok()) return std::move(roster).error();
-  auto opened_cluster = Cluster::open(local, {.identity = local.identity,
-                                              .key = *options.key,
-                                              .own = own.value(),
-                                              .state_folder = local.state_folder,
-                                              .listen = options.listen,
-                                              .seeds = options.seeds,
-                                              .mdns = options.mdns,
-                                              .epoch = read_epoch(local.state_folder),
-                                              .roster = std::move(roster).value(),
-                                              .never_votes = !options.configuration.votes});
+  auto opened_cluster =
+      Cluster::open(local, {.identity = local.identity,
+                            .key = *options.key,
+                            .own = own.value(),
+                            .state_folder = local.state_folder,
+                            .listen = options.listen,
+                            .seeds = options.seeds,
+                            .mdns = options.mdns,
+                            .epoch = read_epoch(local.state_folder),
+                            .roster = std::move(roster).value(),
+                            .never_votes = !options.configuration.votes && !options.private_queue,
+                            .listens = !options.private_queue,
+                            .public_address = options.public_address});
   if (!opened_cluster.ok()) return std::move(opened_cluster).error();
   cluster = std::move(opened_cluster).value();
   auto opened_storage =
@@ -175,8 +190,10 @@ Status Peer::State::start() {
   const auto place = [this](const ClusterState& state, Instant now) {
     return execution->placer().place(state, now);
   };
-  if (Status opened = cluster->open_log(place, storage->disk().total_bytes()); !opened.ok())
-    return opened;
+  // A private queue has the smallest segments, as on a tiny disk.
+  const std::uint64_t disk_bytes = options.private_queue ? 0 : storage->disk().total_bytes();
+  if (Status opened = cluster->open_log(place, disk_bytes); !opened.ok()) return opened;
+  if (options.private_queue) stop_when_idle(local.loop.now());
   execution->start();
   if (begin == Begin::joined)
     without_leader = local.loop.after(joins_within, [this] {
@@ -238,7 +255,28 @@ void Peer::State::leave(const std::function<void(Status)>& done) {
   });
 }
 
-void Peer::State::stop() { return_jobs_and_stop(local.loop.now() + stop_at_most); }
+void Peer::State::stop() {
+  if (options.private_queue) {
+    // A client that connects from now on starts the next peer.
+    reception->stop_listening();
+    if (!has_unfinished_jobs()) execution->keeper().retire();
+  }
+  return_jobs_and_stop(local.loop.now() + stop_at_most);
+}
+
+bool Peer::State::has_unfinished_jobs() {
+  const ClusterState* state = cluster->replicated().state();
+  return state == nullptr || state->job_count() > state->ends().size();
+}
+
+void Peer::State::stop_when_idle(Moment busy_at) {
+  const Moment now = local.loop.now();
+  const Duration idle_time = options.private_queue->idle_time;
+  busy_at = !is_ready || has_unfinished_jobs() ? now : std::max(busy_at, reception->last_use());
+  if (busy_at < now && now - busy_at >= idle_time) return stop();
+  idle_check = local.loop.after(std::clamp(idle_time, milliseconds(50), seconds(2)),
+                                [this, busy_at] { stop_when_idle(busy_at); });
+}
 
 bool Peer::State::has_jobs_ahead() {
   const ClusterState* state = cluster->replicated().known_state();
@@ -331,6 +369,26 @@ void Peer::terminate(std::function<bool()> is_shutting_down) {
 
 bool Peer::await_end(const std::string& state_folder, Duration at_most) {
   return lock(state_folder, at_most).ok();
+}
+
+Status Peer::move_data(const std::string& state_folder, const std::string& destination) {
+  if (Status made = posix::make_folders(destination, 0700); !made.ok()) return made;
+  if (Status removed = posix::remove_tree_at(AT_FDCWD, state_folder + "/unpacked"); !removed.ok())
+    return removed;
+  const auto move = [&](const std::string& name) {
+    return ::rename((state_folder + name).c_str(), (destination + name).c_str()) == 0 ||
+           errno == ENOENT;
+  };
+  const auto sync = [&] {
+    return std::ranges::all_of(std::array{destination, state_folder}, [](const std::string& path) {
+      const Result<posix::Fd> directory = posix::open_folder(path);
+      return directory.ok() && posix::sync_file(directory.value().get());
+    });
+  };
+  // "peer" goes last, because it marks the move as unfinished.
+  if (std::ranges::all_of(data_directories, move) && sync() && move("/peer") && sync())
+    return success();
+  return posix::io_error("cannot move the queue to " + destination);
 }
 
 Status Peer::clean_up(const std::string& state_folder,

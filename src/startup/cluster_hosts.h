@@ -7,6 +7,8 @@
 #include "gpl/client/session.h"
 #include "gpl/config/folders.h"
 #include "gpl/core/roster.h"
+#include "gpl/startup/cluster_setup.h"
+#include "startup/host_link_table.h"
 #include "startup/remote_install.h"
 
 namespace gpl::startup {
@@ -17,6 +19,7 @@ struct SetupHost {
   bool has_peer = false;
   bool accepts_jobs = false;         ///< false for the restricted role worker
   bool lacks_system_access = false;  ///< it has a system worker that the account may not use
+  HostLinks links = {};
 
   std::string url() const { return remote.host.address().url(); }
 };

@@ -5,6 +5,7 @@
 #include "gpl/cli/output.h"
 #include "gpl/cli/session.h"
 #include "startup/cluster_hosts.h"
+#include "startup/cluster_links.h"
 #include "startup/default_cluster.h"
 
 namespace gpl::startup {
@@ -94,9 +95,33 @@ class ClusterRemoval {
     cluster.value().session.reset();
     if (Status ready = check(cluster.value().status, cluster.value().roster); !ready.ok())
       return ready;
-    for (const SetupHost* host : in_order_of_maintenance(hosts_, cluster.value().status))
+    for (SetupHost* host : in_order_of_maintenance(hosts_, cluster.value().status)) {
+      host->links = read_links(host->remote);
       if (Status left = remove_peer(*host); !left.ok()) return left;
+      unlink_from_remaining_hosts(*host);
+    }
     return success();
+  }
+
+  void unlink_from_remaining_hosts(const SetupHost& removed) {
+    const config::Meeting meeting = cli::own_configuration(folders_).value_or({}).meeting;
+    for (const std::string& url : meeting.ssh_peers) {
+      const Result<client::SshAddress> address = client::SshAddress::parse(url);
+      const auto is_named = [&](const SetupHost& host) {
+        return host.remote.host.address() == address.value();
+      };
+      if (!address.ok() || std::ranges::any_of(hosts_, is_named) ||
+          std::ranges::count(unreachable_, address.value()) > 0)
+        continue;
+      const auto ssh = client::SshHost::configure(address.value(), folders_.state);
+      const auto remote = ssh.ok() ? find_installed(ssh.value()) : ssh.error();
+      if (remote.ok() && remote.value().program.empty()) continue;
+      const Status unlinked = remote.ok() ? unlink_host(removed, remote.value()) : remote.error();
+      if (!unlinked.ok() && !removed.links.public_key.empty())
+        cli::complain("warning: a gpl-link key of " + removed.remote.host_name +
+                      " may remain in ~/.ssh/authorized_keys on " + address.value().host + ": " +
+                      unlinked.error().message);
+    }
   }
 
   /// Finds the obstacles that would otherwise appear after some hosts have left.

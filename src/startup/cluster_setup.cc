@@ -3,17 +3,15 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <set>
 
-#include "gpl/attempt/device_ledger.h"
 #include "gpl/cli/output.h"
 #include "gpl/client/status_table.h"
 #include "gpl/client/submission.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/this_process.h"
-#include "gpl/probe/machine.h"
 #include "startup/cluster_hosts.h"
+#include "startup/cluster_links.h"
 #include "startup/cluster_upgrade.h"
 #include "startup/default_cluster.h"
 
@@ -45,6 +43,8 @@ class ClusterSetup {
 
   Status run(const std::vector<client::SshAddress>& addresses) {
     if (Status prepared = prepare_hosts(addresses); !prepared.ok()) return prepared;
+    if (Status updated = update_links(hosts_, options_.public_addresses, voice_); !updated.ok())
+      return updated;
     const bool is_new = std::ranges::none_of(hosts_, &SetupHost::has_peer);
     const bool grows = !std::ranges::all_of(hosts_, &SetupHost::has_peer);
     if (Status started = is_new ? create_cluster() : start_stopped_peers(hosts_, voice_);
@@ -109,7 +109,7 @@ class ClusterSetup {
                        .value_or(first.remote);
     voice_.say("creating a cluster on " + first.remote.host_name);
     if (Status started = start_peer(first.remote); !started.ok()) return started;
-    first = inspect_host(first.remote).value_or(first);
+    first.own_peer = inspect_host(first.remote).value_or(first).own_peer;
     first.has_peer = true;
     return success();
   }
@@ -130,14 +130,26 @@ class ClusterSetup {
     for (SetupHost& host : hosts_) {
       if (host.has_peer) continue;
       Status added = options_.upgrades ? upgrade_program(host.remote) : success();
-      if (added.ok())
-        added = add_peer(*cluster_.session, host.remote.host.address(), options_.addition, voice_);
+      if (added.ok()) added = add_host(host);
       host.has_peer = added.ok();
       host.accepts_jobs = added.ok() && options_.addition.role == MemberRole::admin;
       if (added.ok()) continue;
       cli::complain(added.error().message);
       missing_.push_back(host.remote.host_name);
     }
+  }
+
+  Status add_host(SetupHost& host) {
+    // The host may also reach the others without links, so their failure decides nothing yet.
+    if (uses_links(hosts_) && host.remote.supports_links())
+      (void)link_host(host, hosts_, false, voice_);
+    AdditionOptions addition = options_.addition;
+    addition.link = [&] { return link_host(host, hosts_, true, voice_); };
+    Status added = add_peer(*cluster_.session, host.remote.host.address(), addition, voice_);
+    const Result<SetupHost> now = inspect_host(host.remote);
+    if (now.ok()) host.own_peer = now.value().own_peer;
+    if (!added.ok() && now.ok() && host.own_peer == PeerId{}) undo_links(host, hosts_);
+    return added;
   }
 
   Status upgrade_program(RemoteInstallation& remote) const {
@@ -235,23 +247,6 @@ class ClusterSetup {
 Status set_up_cluster(const std::vector<client::SshAddress>& addresses, const SetupOptions& options,
                       const config::Folders& folders, const client::Voice& voice) {
   return ClusterSetup(folders, options, voice).run(addresses);
-}
-
-int report_other_clusters() {
-  const Result<attempt::DeviceLedger> ledger = attempt::DeviceLedger::open();
-  if (!ledger.ok()) return 0;
-  std::set<std::string> users;
-  for (const posix::Fd& file : ledger.value().other_lenders(probe::host_name()))
-    if (const auto load = attempt::DeviceLedger::read_load(file.get())) users.insert(load->holder);
-  users.erase("gpl");  // The system worker is reported separately, and isolates its jobs.
-  if (users.empty()) return 0;
-  const std::string user = printable(*users.begin());
-  return cli::print(
-      "a cluster of " + printable(in_words({users.begin(), users.end()})) +
-      " already runs here. Yours shares the machine with it, and has a separate queue\n"
-      "for one queue, run 'gpl init --remove', and ask " +
-      user + " for 'gpl invite'. Your jobs would then run in the account of " + user +
-      ", who could read the files that you send\n");
 }
 
 }  // namespace gpl::startup

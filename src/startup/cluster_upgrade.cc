@@ -15,13 +15,8 @@ struct HostUpgrade {
   std::optional<std::string> binary;  ///< nothing if only the peer is older than the host's gpl
 };
 
-bool is_peer_up(const wire::PeerSummary& peer) {
-  const wire::PeerState state = state_of(peer);
-  return state != wire::PeerState::unreachable && state != wire::PeerState::given_up;
-}
-
 /// Runs a command on the file that marks the host's peer as older than its binary. The versions
-/// cannot show that for two builds of one release. A failure only loses the mark.
+/// cannot show that for two builds of one release.
 bool on_restart_mark(const RemoteInstallation& remote, const std::string& command) {
   return remote.host
       .run(std::string(R"sh(r="$HOME/)sh") + copy_records_directory + R"sh("; )sh" + command +
@@ -52,7 +47,7 @@ Status upgrade_host(const HostUpgrade& upgrade, std::uint32_t voters,
       return copied;
   if (const auto restarted = remote.run("worker restart"); !restarted.ok())
     return restarted.error();
-  on_restart_mark(remote, "rm -f");
+  (void)on_restart_mark(remote, "rm -f");  // A mark that stays costs one more restart.
   if (Status rejoined = await_rejoin(*upgrade.host, voters, folders, voice); !rejoined.ok())
     return rejoined;
   voice.say("upgraded " + remote.host_name + " to gpl " + remote.version);
@@ -64,7 +59,7 @@ Status upgrade_host(const HostUpgrade& upgrade, std::uint32_t voters,
 std::string format_older_peers(const wire::ClusterStatus& status) {
   std::map<std::string, std::vector<std::string>> by_version;
   for (const wire::PeerSummary& peer : status.peers)
-    if (!*peer.is_ephemeral && is_peer_up(peer) && is_older_version(*peer.version, GPL_VERSION))
+    if (!*peer.is_ephemeral && is_reachable(peer) && is_older_version(*peer.version, GPL_VERSION))
       by_version[peer.version->empty() ? "0.1.0" : *peer.version].push_back(peer.view.name);
   std::vector<std::string> parts;
   parts.reserve(by_version.size());
@@ -87,7 +82,10 @@ Status upgrade_hosts(std::vector<SetupHost>& hosts, const wire::ClusterStatus& s
       cli::complain(binary.error().message);
     } else if (binary.value() || on_restart_mark(remote, "test -e") ||
                (peer != nullptr && is_older_version(*peer->version, remote.version))) {
-      on_restart_mark(remote, R"sh(mkdir -p "$r" && touch)sh");
+      if (!on_restart_mark(remote, R"sh(mkdir -p "$r" && touch)sh"))
+        return Error{Code::io, "nothing was upgraded, because ~/" +
+                                   std::string(copy_records_directory) + " on " + remote.host_name +
+                                   " is not writable"};
       upgrades.push_back({host, binary.value()});
     } else {
       voice.say(remote.host_name + " already runs gpl " + remote.version);

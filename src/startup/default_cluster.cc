@@ -7,9 +7,10 @@
 #include <filesystem>
 
 #include "gpl/cli/session.h"
+#include "gpl/client/private_queue.h"
+#include "gpl/config/private_queue.h"
 #include "gpl/config/system_worker.h"
 #include "gpl/core/user_text.h"
-#include "gpl/peer/identity.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/probe/toml_table.h"
@@ -127,9 +128,6 @@ Status remove_from_default_cluster(const std::vector<client::SshAddress>& addres
                                "\nremove the hosts from 'peers' there"};
   voice.say(peers.empty() ? "'peers' is now a comment in " + file
                           : "set " + setting + " in " + file);
-  if (meeting.peers.empty() && !peers.empty() && peers.front() != meeting.ssh_peers.front())
-    voice.complain("your commands now use " + peers.front() +
-                   ", which counts you as another user. Refer to earlier jobs by number");
   return success();
 }
 
@@ -139,7 +137,7 @@ Status make_default_cluster(const std::string& cluster, const std::vector<std::s
   const bool is_overridden =
       !variable.empty() && route_to(cluster, variable, folders) == ClusterRoute::none;
   const ClusterRoute route = route_to(cluster, "", folders);
-  const bool has_own_peer = peer::read_identity(folders.state).value_or(std::nullopt).has_value();
+  const bool has_own_peer = config::has_cluster_peer(folders.state);
   if (route == ClusterRoute::direct) {
     voice.say("this machine already reaches the cluster without ssh, so gpl.toml is unchanged");
   } else if (!has_own_peer && !config::uses_system_worker(folders)) {
@@ -159,6 +157,7 @@ Status make_default_cluster(const std::string& cluster, const std::vector<std::s
                    " overrides gpl.toml. Unset it to use this cluster");
   else
     voice.say("cluster " + cluster + " is your default. Try: gpl run -- hostname");
+  if (!has_own_peer) client::report_private_queue(folders, voice);
   return success();
 }
 

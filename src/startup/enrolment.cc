@@ -5,10 +5,14 @@
 #include "gpl/client/known_machines.h"
 #include "gpl/client/submission.h"
 #include "gpl/config/key_file.h"
+#include "gpl/config/private_queue.h"
+#include "gpl/net/ssh_link.h"
 #include "gpl/peer/identity.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
 #include "gpl/probe/machine.h"
+#include "gpl/startup/host_links.h"
+#include "gpl/startup/private_peer.h"
 
 namespace gpl::startup {
 namespace {
@@ -40,7 +44,9 @@ Result<PeerId> enrol_this_machine(const config::Folders& folders,
   if (!proof.ok()) return proof.error();
   const Result<RequestId> request = client::draw_request_id();
   if (!request.ok()) return request.error();
-  std::ranges::copy(seeds, std::back_inserter(proof.value()->machines->addresses));
+  std::vector<net::PeerAddress>& addresses = proof.value()->machines->addresses;
+  std::ranges::copy(seeds, std::back_inserter(addresses));
+  std::ranges::stable_partition(addresses, net::is_ssh_link);
   const client::Voice voice(false);
   const auto session = client::connect_with(*proof.value(), {}, folders, voice);
   if (!session.ok())
@@ -60,7 +66,8 @@ Result<config::Membership> membership_before(const auth::JoinTicket& ticket, boo
                                              const config::Folders& folders) {
   const Result<std::optional<peer::Identity>> identity = peer::read_identity(folders.state);
   if (!identity.ok()) return identity.error();
-  if (identity.value() && identity.value()->cluster != ticket.cluster)
+  if (identity.value() && identity.value()->cluster != ticket.cluster &&
+      !config::is_private_queue(folders.state))
     return Error{Code::busy, "this machine is a peer of cluster " +
                                  peer::short_name(identity.value()->cluster) +
                                  ", but the ticket is for cluster " +
@@ -94,6 +101,8 @@ Result<std::unique_ptr<client::Session>> connect_to_inviter(const auth::JoinTick
   for (const std::string& text : ticket.addresses)
     if (const auto address = net::parse_peer_address(text); address.ok())
       proof.machines->addresses.push_back(address.value());
+  const std::vector<net::PeerAddress> links = open_host_links(folders.state);
+  proof.machines->addresses.insert(proof.machines->addresses.begin(), links.begin(), links.end());
   auto session = client::connect_with(proof, choice, folders, voice);
   // GPL_PEERS may name other machines of the cluster.
   if (!session.ok() && !choice.peers.empty())
@@ -109,7 +118,7 @@ Status readmit_machine(const Roster& roster, config::Membership membership,
                        const config::Folders& folders) {
   const std::optional<peer::Identity> identity =
       peer::read_identity(folders.state).value_or(std::nullopt);
-  if (!identity) return success();
+  if (!identity || config::is_private_queue(folders.state)) return success();
   const MemberRecord* listed = roster.find_machine(identity->peer);
   if (listed != nullptr ? listed->is_current(posix::wall_clock()) : !roster.key_retired_at)
     return success();
@@ -140,6 +149,9 @@ Result<MemberRecord> join_with(const auth::JoinTicket& ticket, bool force,
   if (client::client_key_pair(folders.state).value_or({}) != device.value())
     return Error{Code::io, "cannot store this device's key in " + folders.state};
   const bool is_worker = ticket.role == MemberRole::worker;
+  if (is_worker)
+    if (Status released = release_private_queue(folders, true); !released.ok())
+      return released.error();
   const Result<MachineKeys> keys =
       is_worker ? machine_keys(folders.state) : MachineKeys{device.value(), {}};
   if (!keys.ok()) return keys.error();

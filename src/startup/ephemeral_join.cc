@@ -34,7 +34,7 @@ Result<auth::JoinTicket> request_worker_ticket(const cli::ParsedOptions& options
   cli::ParsedOptions connection;
   if (!options.last("join").empty()) connection.values["peers"] = {options.last("join")};
   const client::Voice voice(true);
-  const auto session = cli::open_session(connection, voice);
+  const auto session = cli::open_session(connection, voice, client::QueueUse::never);
   if (!session.ok()) return session.error();
   return request_ticket(*session.value(), {"", "ephemeral", MemberRole::worker, seconds(600), {}},
                         voice);

@@ -10,11 +10,13 @@
 #include "gpl/client/run_folders.h"
 #include "gpl/config/key_file.h"
 #include "gpl/config/membership_file.h"
+#include "gpl/config/private_queue.h"
 #include "gpl/config/system_worker.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/this_process.h"
 #include "gpl/startup/cluster_removal.h"
 #include "gpl/startup/enrolment.h"
+#include "gpl/startup/host_links.h"
 #include "gpl/startup/worker_install.h"
 #include "startup/remote_install.h"
 #include "startup/worker_process.h"
@@ -120,10 +122,17 @@ Result<std::string> remove_installation(bool force) {
   const config::Folders& folders = found.value();
   if (config::is_system_state(folders.state))
     return Error{Code::denied, "the system worker is removed with its package"};
-  if (is_present(folders.state + "/peer/identity") || listening_peer(folders.state) > 0)
+  if (config::find_private_queue(folders.state) && !force)
+    return Error{Code::busy,
+                 "your account has a private queue here, whose results may be the only copy. To "
+                 "delete them, name this host to 'gpl init --remove --force'"};
+  if (is_present(folders.state + "/peer/identity") ||
+      listening_peer(config::moved_queue_directory(folders.state)) > 0 ||
+      listening_peer(folders.state) > 0)
     return Error{Code::busy, "your account still has a worker here"};
   Status step = remove_worker_service();  // It would create a new cluster at the next boot.
   if (step.ok()) step = remove_credentials(folders);
+  if (step.ok() && !shares_home_with_peer(folders)) step = revoke_all_link_keys();
   if (step.ok()) step = check_no_credentials(folders);
   if (step.ok()) step = check_local_runs(folders.state, force);
   if (step.ok()) step = posix::remove_tree_at(AT_FDCWD, folders.state);

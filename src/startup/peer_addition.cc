@@ -20,6 +20,7 @@ struct PeerAddition {
   const client::Voice& voice;
   MemberRole role;
   bool as_service;
+  std::function<Status()> link;
 
   Status run() const {
     const Result<std::string> id = remote.run("ssh-relay --peer-id");
@@ -58,10 +59,7 @@ struct PeerAddition {
     if (!status.ok()) return status.error();
     for (const wire::PeerSummary& each : status.value().peers) {
       if (hex(each.id.value) != id) continue;
-      const wire::PeerState state = state_of(each);
-      const bool is_down =
-          state == wire::PeerState::unreachable || state == wire::PeerState::given_up;
-      return is_down ? Presence::down : Presence::up;
+      return is_reachable(each) ? Presence::up : Presence::down;
     }
     return Presence::absent;
   }
@@ -89,7 +87,17 @@ struct PeerAddition {
     const Result<auth::JoinTicket> ticket = request_ticket(
         session, {"", to_member_name(remote.host_name), role, addition_ticket_validity, {}}, voice);
     if (!ticket.ok()) return ticket.error();
-    const Result<std::string> output = remote.run("join --quiet", ticket.value().text() + "\n");
+    const std::string input = ticket.value().text() + "\n";
+    if (link && remote.supports_links()) {
+      const Result<std::string> tried = remote.run("__service links join", input);
+      if (!tried.ok()) return tried.error();
+      TextCursor failure(tried.value());
+      if (!failure.take("unreachable ")) return success();
+      if (const Status linked = link(); !linked.ok())
+        return Error{Code::not_found, remote.attributed(std::string(failure.rest())) + "\n" +
+                                          linked.error().message};
+    }
+    const Result<std::string> output = remote.run("join --quiet", input);
     return output.ok() ? success() : Status(output.error());
   }
 
@@ -130,7 +138,9 @@ Status add_peer(client::Session& session, const client::SshAddress& address,
   const Result<RemoteInstallation> remote =
       ensure_installed(host.value(), *cluster.value().feature_level, options.binaries, voice);
   if (!remote.ok()) return remote.error();
-  return PeerAddition{session, remote.value(), voice, options.role, options.as_service}.run();
+  return PeerAddition{session,      remote.value(),     voice,
+                      options.role, options.as_service, options.link}
+      .run();
 }
 
 }  // namespace gpl::startup

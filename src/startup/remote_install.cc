@@ -127,6 +127,8 @@ Result<std::string> RemoteInstallation::run(const std::string& arguments,
   return output.ok() ? output : Error{Code::io, attributed(output.error().message)};
 }
 
+bool RemoteInstallation::supports_links() const { return !is_older_version(version, "0.4.0"); }
+
 bool is_older_version(std::string_view version, std::string_view other) {
   const Result<Version> one = Version::parse(version.empty() ? "0.1.0" : version);
   const Result<Version> another = Version::parse(other);

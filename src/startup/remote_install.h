@@ -25,6 +25,7 @@ struct RemoteInstallation {
   Result<std::string> run(const std::string& arguments, std::string_view input = {}) const;
   /// Replaces the prefix of the remote gpl's messages with the machine's name.
   std::string attributed(const std::string& output) const;
+  bool supports_links() const;
   /// Starts the worker under the host's service manager. Returns false if that is not possible.
   bool start_service() const { return run("__service start").ok(); }
 };

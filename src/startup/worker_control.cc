@@ -12,6 +12,8 @@
 #include "gpl/cli/output.h"
 #include "gpl/cli/session.h"
 #include "gpl/client/cluster.h"
+#include "gpl/client/private_queue.h"
+#include "gpl/config/private_queue.h"
 #include "gpl/config/system_worker.h"
 #include "gpl/core/text.h"
 #include "gpl/migrate/format_1.h"
@@ -159,6 +161,14 @@ Status restart_in_place(pid_t pid, const config::Folders& folders, const std::st
 
 Status restart(const config::Folders& folders, const CheckWorkerArguments& check) {
   const pid_t pid = listening_peer(folders.state);
+  if (pid > 0 && config::is_private_queue(folders.state)) {
+    if (Status stopped = stop_process(pid, folders.state); !stopped.ok()) return stopped;
+    const client::Voice quiet(true);
+    if (const auto next = client::open_private_queue(folders, false, quiet); !next.ok())
+      return next.error();
+    cli::complain("the private queue has restarted with gpl " GPL_VERSION);
+    return success();
+  }
   if (pid <= 0 && config::uses_system_worker(folders)) return no_worker(folders, "reload");
   if (pid <= 0)
     return Error{Code::not_found, no_worker().message + ". Start one with 'gpl worker --detach'"};
@@ -211,6 +221,12 @@ int stop_worker(bool is_coordinator) {
   if (!stopped.ok()) {
     cli::complain(stopped.error().message);
     return exit_no_service;
+  }
+  if (config::is_private_queue(state)) {
+    cli::complain(
+        "the private queue has stopped. Running jobs continue, and the next command that "
+        "needs the queue starts it again");
+    return 0;
   }
   const std::string start = config::is_system_state(folders.value().state)
                                 ? "sudo systemctl start gpl-worker"

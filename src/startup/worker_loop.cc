@@ -24,6 +24,7 @@
 #include "gpl/posix/signals.h"
 #include "gpl/probe/last_crash.h"
 #include "gpl/startup/enrolment.h"
+#include "gpl/startup/host_links.h"
 #include "gpl/startup/unit_limits.h"
 #include "gpl/startup/worker_control.h"
 #include "startup/cluster_to_join.h"
@@ -157,6 +158,8 @@ std::optional<int> serve_once(Service service, Announcement& announcement) {
     return failed(opened.error());
   }
   peer = std::move(opened).value();
+  if (!service.options.ephemeral && !service.options.private_queue)
+    record_listening_address(service.folders.state, peer->address());
   peer->ready = [&] { announcement.tell(describe(*peer, service), 0); };
   if (service.told_to_end) peer->stop();
   std::optional<PodMemoryWatch> pod_memory;
@@ -167,11 +170,14 @@ std::optional<int> serve_once(Service service, Announcement& announcement) {
   }
   const bool left = peer->has_left();
   const bool key_is_of_no_use = left && peer->was_whole_cluster();
+  const bool has_credentials = !service.options.private_queue;
   const std::optional<Error> failure = peer->failure();
   peer.reset();
   if (failure) return failed(*failure);
   if (!left) return restarts ? std::nullopt : std::optional(0);
   const auto remove_credentials = [&] {
+    if (!has_credentials) return;
+    (void)remove_host_links(service.folders.state);
     if (const Status removed = remove_membership(service.folders.state, !key_is_of_no_use);
         !removed.ok())
       cli::complain(removed.error().message);

@@ -4,6 +4,7 @@
 #include "gpl/cli/session.h"
 #include "gpl/config/job_environment.h"
 #include "gpl/config/key_file.h"
+#include "gpl/config/membership_file.h"
 #include "gpl/config/system_worker.h"
 #include "gpl/core/text.h"
 #include "gpl/jobspec/input_warnings.h"
@@ -13,6 +14,8 @@
 #include "gpl/probe/device_probe.h"
 #include "gpl/probe/machine.h"
 #include "gpl/startup/enrolment.h"
+#include "gpl/startup/host_links.h"
+#include "gpl/startup/private_peer.h"
 
 namespace gpl::startup {
 namespace {
@@ -166,6 +169,13 @@ Result<Service> make_service(const cli::ParsedOptions& options, bool lends) {
 Result<Service> make_service_with_key(const cli::ParsedOptions& options, bool lends) {
   Result<Service> service = make_service(options, lends);
   if (!service.ok()) return service;
+  const config::Folders& folders = service.value().folders;
+  // Without a key, --join is refused below, and the queue must then stay where it is.
+  if (!options.has("join") || config::read_key(folders.configuration).value_or(std::nullopt) ||
+      config::read_membership(folders.state).value_or(std::nullopt))
+    if (Status released = release_private_queue(folders, options.has("join")); !released.ok())
+      return released.error();
+  use_host_links(service.value().options);
   if (Status joined = configure_member_peer(service.value().options, service.value().folders);
       !joined.ok())
     return joined.error();

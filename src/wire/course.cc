@@ -19,7 +19,8 @@ Course::Course(const Question& question) {
   }
   again_ = !std::holds_alternative<ExecInTask>(question) &&
            !std::holds_alternative<OpenTunnel>(question);
-  silent_ = std::holds_alternative<TunnelData>(question) ||
+  silent_ = std::holds_alternative<ProveDevice>(question) ||
+            std::holds_alternative<TunnelData>(question) ||
             std::holds_alternative<PutChunks>(question) ||
             std::holds_alternative<PutManifest>(question) ||
             std::holds_alternative<Taken>(question) || std::holds_alternative<SignalExec>(question);

@@ -62,4 +62,9 @@ void adapt_to_level(Explanation& explanation, FeatureLevel level) {
     explanation.headline.append(", so the job is ").append(started_tasks_suffix);
 }
 
+bool is_reachable(const PeerSummary& peer) {
+  const PeerState state = state_of(peer);
+  return state != PeerState::unreachable && state != PeerState::given_up;
+}
+
 }  // namespace gpl::wire

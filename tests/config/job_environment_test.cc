@@ -7,6 +7,7 @@
 
 #include "../temporary_folder.h"
 #include "gpl/core/text.h"
+#include "gpl/core/visible_cards.h"
 
 TEST_SUITE("what jobs get of a worker's environment") {
 
@@ -27,7 +28,7 @@ std::string left_by(std::string_view value) {
   for (const char* uuid : {"MIG-x", "MIG-y"}) cards[3].partitions.emplace_back().uuid = uuid;
   cards[4].kind = AcceleratorKind::rocm;
   cards[4].id = "rocm:0";
-  config::keep_visible_cards(value, cards);
+  keep_visible_cards(value, cards);
   std::vector<std::string> names;
   for (const Accelerator& card : cards) {
     names.push_back(card.id);

@@ -16,6 +16,19 @@ TEST_CASE("a job that says nothing of processors asks for one in a cluster") {
   CHECK(asked_in_cluster(four) == four);
 }
 
+TEST_CASE("a job gets at least its lowest number, and a refused one takes none") {
+  Scene scene({machine(2)});
+  const auto submit = [&](std::uint64_t lowest) {
+    command::Submit command{{1, lowest}, {}, for_cpus(1), {}, scene.now()};
+    command.lowest_id = JobId{lowest};
+    return scene.state.apply(command).job;
+  };
+  CHECK(submit(7) == JobId{7});
+  CHECK(submit(3) == JobId{8});
+  CHECK(submit(command::Submit::max_lowest_id.value + 1) == std::nullopt);
+  CHECK(scene.submit(for_cpus(1)) == JobId{9});
+}
+
 TEST_CASE("an allocation has what was asked for and the environment's root") {
   PeerView view;
   view.environments = {{"a", "/a", "", "", {}, {}}, {"b", "/b", "", "", {}, {}}};

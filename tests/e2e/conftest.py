@@ -298,6 +298,8 @@ def run(gpl, request):
     place = Place(gpl, base)
     yield place
     try:
+        for mark in place.state.glob("gpl/*/peer/private"):  # Its peer would exit only after five minutes.
+            place.command(*(as_nobody() if mark.stat().st_uid == NOBODY else []), gpl, "worker", "stop")
         survivors = _wait_until_none_is_alive(5.0)
         _reap()
         assert not survivors, f"processes are left: {survivors}"

@@ -72,7 +72,8 @@ class Sshd:
         passwd.write_text(f"root:x:0:0::{machine.home}:{shell}\n{others}")
         (self.directory / "shadow").write_text("root:*:::::::\n")
         config.write_text("\n".join([
-            *settings, f"HostKey {self.directory}/host_key", f"AuthorizedKeysFile {self.authorized_keys}",
+            *settings, f"HostKey {self.directory}/host_key",
+            f"AuthorizedKeysFile {self.authorized_keys} .ssh/authorized_keys",
             "PidFile none", "StrictModes no", "UsePAM no", "AuthenticationMethods publickey", "PermitUserRC no",
             "LogLevel VERBOSE", ""]))
         script = (f"mkdir -p /run/sshd; mount --bind {passwd} /etc/passwd; "

@@ -4,6 +4,7 @@ from xml.etree import ElementTree
 import pytest
 from capabilities import needs
 from conftest import ROOT
+from empty_servers import provide
 
 RECIPES = sorted((ROOT / "scripts" / "recipes").iterdir())
 
@@ -11,6 +12,8 @@ RECIPES = sorted((ROOT / "scripts" / "recipes").iterdir())
 @pytest.mark.keeps_files
 @pytest.mark.parametrize("recipe", RECIPES, ids=lambda path: path.name)
 def test_recipe(run, recipe):
+    if recipe.name == "first-queue":
+        provide(run.bin, sbatch="exit 1")  # Slurm's own would search DNS for a site.
     done = run.command(recipe)
     assert done.returncode == 0, (done.stdout + done.stderr).decode(errors="replace")
 

@@ -144,6 +144,7 @@ std::vector<PermissionRow> permission_table(const JobRecord& record, const Fence
       {RedeemTicket{}, "J"},
       // These act only on the caller's own connection.
       {Taken{}, all_roles},
+      {ProveDevice{}, all_roles},
       {SignalExec{}, all_roles},
       {TunnelData{}, all_roles},
       {Hello{}, all_roles},

@@ -1,6 +1,8 @@
 #include "commands.h"
 #include "gpl/startup/cluster_removal.h"
 #include "gpl/startup/cluster_setup.h"
+#include "gpl/startup/host_links.h"
+#include "gpl/startup/private_peer.h"
 #include "gpl/startup/worker_install.h"
 
 namespace gpl::cmd {
@@ -18,6 +20,9 @@ constexpr OptionRow init_rows[] = {
     {"role", Kind::value, "ROLE", "Options:",
      "for hosts that join: admin (the default) may vote and keep second copies; worker only runs "
      "jobs"},
+    {"address", Kind::list, "HOST=ADDRESS:PORT", "Options:",
+     "the public address that is mapped to port 7457 of HOST (repeatable). Without it, hosts that "
+     "cannot reach each other are linked through ssh"},
     {"quiet", Kind::flag, "", "Options:", "print only warnings and errors"},
 };
 
@@ -48,7 +53,7 @@ std::string hosts_fault(const std::vector<std::string>& urls) {
 std::string init_fault(const ParsedOptions& options) {
   if (options.has("role") && options.last("role") != "worker" && options.last("role") != "admin")
     return "--role must be worker or admin";
-  for (const std::string other : {"upgrade", "binary", "role"})
+  for (const std::string other : {"upgrade", "binary", "role", "address"})
     if (options.has("remove") && options.has(other))
       return "--remove cannot be combined with --" + other;
   if (options.has("force") && !options.has("remove")) return "--force applies only to --remove";
@@ -70,6 +75,27 @@ std::string configured_hosts_fault(const std::vector<std::string>& urls, bool cr
   return hosts_fault(urls);
 }
 
+Result<std::vector<startup::PublicAddress>> read_public_addresses(
+    const ParsedOptions& options, const std::vector<client::SshAddress>& hosts) {
+  std::vector<startup::PublicAddress> all;
+  for (const std::string& value : options.all("address")) {
+    const std::size_t equals = value.find('=');
+    const std::string_view scheme = client::SshAddress::scheme;
+    const std::string name = value.substr(0, equals);
+    const auto host =
+        client::SshAddress::parse((name.starts_with(scheme) ? "" : std::string(scheme)) + name);
+    if (equals == std::string::npos || !host.ok() || std::ranges::count(hosts, host.value()) == 0)
+      return Error{
+          Code::invalid,
+          "--address " + in_quotes(value) +
+              ": expected one of the hosts as you named it, '=', and its public ADDRESS:PORT"};
+    const auto address = net::parse_peer_address(value.substr(equals + 1));
+    if (!address.ok()) return Error{Code::invalid, "--address: " + address.error().message};
+    all.push_back({host.value(), net::to_text(address.value())});
+  }
+  return all;
+}
+
 int run_init(Call& call) {
   const ParsedOptions& options = call.options;
   const Result<config::Folders> folders = own_folders();
@@ -89,11 +115,14 @@ int run_init(Call& call) {
     if (const auto address = client::SshAddress::parse(url);
         std::ranges::count(addresses, address.value()) == 0)
       addresses.push_back(address.value());
+  const auto public_addresses = read_public_addresses(options, addresses);
+  if (!public_addresses.ok()) return usage_error("init", public_addresses.error().message);
   const startup::SetupOptions setup{
       .addition = {.role =
                        options.last("role") == "worker" ? MemberRole::worker : MemberRole::admin,
                    .binaries = options.all("binary"),
                    .as_service = true},
+      .public_addresses = public_addresses.value(),
       .upgrades = options.has("upgrade"),
       .always_runs_job = has_hosts && !options.has("upgrade")};
   const Status done =
@@ -106,6 +135,11 @@ int run_init(Call& call) {
 int run_service_step(Call& call) {
   const std::string step = joined(call.options.rest, " ");
   if (step == "start") return startup::start_worker_service();
+  if (step == "queue" || step == "queue create")
+    return startup::start_private_peer(step != "queue");
+  if (TextCursor cursor(step); cursor.take("links "))
+    return startup::run_link_step(std::string(cursor.rest()));
+  if (step == "forward") return relay_to_peer_port();
   if (step == "report") return startup::report_worker_persistence();
   if (step == "neighbours") return startup::report_other_clusters();
   if (step == "prepare-removal") return startup::prepare_removal_of_this_host();

@@ -11,6 +11,7 @@
 #include "cluster/key_rotation.h"
 #include "commands.h"
 #include "gpl/config/key_file.h"
+#include "gpl/config/private_queue.h"
 #include "gpl/config/system_worker.h"
 #include "gpl/core/text.h"
 #include "gpl/core/user_text.h"
@@ -169,7 +170,7 @@ std::string reason_to_keep(const Result<std::optional<Key>>& present,
            "). Nothing was changed. Run 'gpl key set --force' to overwrite it";
   const Result<std::optional<peer::Identity>> identity = peer::read_identity(folders.state);
   if (!identity.ok()) return identity.error().message;
-  if (identity.value())
+  if (identity.value() && !config::is_private_queue(folders.state))
     return "cannot replace the key while this machine is a member of cluster " +
            peer::short_name(identity.value()->cluster) +
            ". Run 'gpl leave' first, which deletes the job data stored here";

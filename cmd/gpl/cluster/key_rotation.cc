@@ -29,7 +29,7 @@ void report_rotation(const wire::Members& members, const client::Voice& voice) {
 }  // namespace
 
 int rotate_shared_key(Call& call, const config::Folders& folders) {
-  const auto opened = open_session(call.options, call.voice);
+  const auto opened = open_session(call.options, call.voice, client::QueueUse::never);
   if (!opened.ok()) return complain_of(opened.error(), exit_failed);
   client::Session& session = *opened.value();
   const Result<RequestId> request = client::draw_request_id();

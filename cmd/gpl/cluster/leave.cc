@@ -8,6 +8,7 @@
 #include "commands.h"
 #include "gpl/client/run_folders.h"
 #include "gpl/client/salvaged_runs.h"
+#include "gpl/config/private_queue.h"
 #include "gpl/config/system_worker.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/file.h"
@@ -120,8 +121,9 @@ int leave(Call& call) {
   Result<config::Folders> folders = own_folders();
   if (!folders.ok()) return complain_of(folders.error(), 125);
   if (const std::string& own = folders.value().state;
-      is_there(config::membership_path(own)) && !is_there(own + "/peer/identity")) {
-    Status removed = posix::remove_tree_at(AT_FDCWD, own + "/peer");
+      is_there(config::membership_path(own)) && !config::has_cluster_peer(own)) {
+    Status removed =
+        config::is_private_queue(own) ? success() : posix::remove_tree_at(AT_FDCWD, own + "/peer");
     if (removed.ok()) removed = startup::remove_membership(own, false);
     if (!removed.ok()) return complain_of(removed.error(), 1);
     voice.say(
@@ -131,6 +133,11 @@ int leave(Call& call) {
   }
   client::ClusterChoice choice = cluster_choice(options);
   choice.only_here = true;
+  if (config::find_private_queue(folders.value().state) == folders.value().state)
+    choice.queue = client::QueueUse::if_present;
+  else if (choice.peers == config::private_queue_url)
+    return usage_error("leave",
+                       "to delete the jobs of the private queue, use 'gpl forget --everything'");
   Result<std::unique_ptr<client::Session>> session =
       client::need_cluster(choice, folders.value(), voice);
   if (!session.ok()) return complain_of(session.error(), 125);

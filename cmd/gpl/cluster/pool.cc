@@ -244,6 +244,7 @@ const Command pool_command = {.name = "pool",
                               .help = pool_help,
                               .takes = Takes::pool_word,
                               .needs = Needs::cluster,
-                              .fault = pool_fault};
+                              .fault = pool_fault,
+                              .queue = client::QueueUse::never};
 
 }  // namespace gpl::cmd

@@ -12,9 +12,11 @@
 #include "commands.h"
 #include "gpl/client/ssh_host.h"
 #include "gpl/config/membership_file.h"
+#include "gpl/config/private_queue.h"
 #include "gpl/config/system_worker.h"
 #include "gpl/peer/identity.h"
 #include "gpl/posix/file.h"
+#include "gpl/startup/host_links.h"
 
 namespace gpl::cmd {
 namespace {
@@ -55,13 +57,15 @@ std::string advice_without_peer(const std::string& state, bool was_peer) {
 
 Result<posix::Fd> connect_to_own_peer(const config::Folders& folders) {
   const bool is_system = config::uses_system_worker(folders);
-  const bool was_peer = peer::read_identity(folders.state).value_or(std::nullopt).has_value();
+  const bool was_peer = config::has_cluster_peer(folders.state);
   const Result<std::string> path = is_system ? std::string(config::system_socket)
                                              : config::socket_path(folders.state, "peer.sock");
   if (!path.ok()) return path.error();
   // The peer may be restarting.
   Result<posix::Fd> socket =
-      connect_to_socket(path.value(), seconds(is_system || was_peer ? 3 : 0));
+      !is_system && config::is_private_queue(folders.state)
+          ? Error{Code::not_found, ""}
+          : connect_to_socket(path.value(), seconds(is_system || was_peer ? 3 : 0));
   if (socket.ok() || socket.error().code != Code::not_found) return socket;
   return Error{Code::not_found, "no worker or coordinator is running on " + probe::host_name() +
                                     ". " +
@@ -79,19 +83,27 @@ void copy_until_closed(int from, int to) {
   }
 }
 
-int relay_to_peer(Call& call) {
-  const Result<config::Folders> folders = config::user_folders();
-  if (call.options.rest == std::vector<std::string>{"--peer-id"}) {
-    if (!folders.ok()) return complain_of(folders.error(), 1);
-    const auto identity = peer::read_identity(folders.value().state).value_or(std::nullopt);
-    return print(hex(identity ? identity->peer.value : 0) + "\n");
+/// Returns a blocking socket to the port of this account's peer.
+Result<posix::Fd> connect_to_own_port(const config::Folders& folders) {
+  const Result<net::PeerAddress> address = startup::read_listening_address(folders.state);
+  const auto loop = address.ok() ? posix::Loop::create() : address.error();
+  if (!loop.ok()) return loop.error();
+  std::optional<Result<posix::Fd>> socket;
+  // Peers do not pass a loopback address on to others.
+  for (const std::string& host : {std::string("127.0.0.1"), address.value().host}) {
+    socket.reset();
+    const net::Dialer dialer =
+        net::Dialer::tcp(*loop.value(), {host, address.value().port},
+                         [&](Result<posix::Fd> made) { socket.emplace(std::move(made)); });
+    while (!socket) loop.value()->run_one(seconds(1));
+    if (!socket->ok()) continue;
+    ::fcntl(socket->value().get(), F_SETFL, 0);
+    break;
   }
-  ::signal(SIGPIPE, SIG_IGN);
-  const Result<posix::Fd> socket =
-      folders.ok() ? connect_to_own_peer(folders.value()) : folders.error();
-  const std::string status = socket.ok() ? "ready" : "error " + printable(socket.error().message);
-  if (print(std::string(client::ssh_marker) + status + "\n") != 0 || !socket.ok()) return 1;
-  const int descriptor = socket.value().get();
+  return std::move(*socket);
+}
+
+[[noreturn]] void relay_stdio(int descriptor) {
   std::thread([descriptor] {
     copy_until_closed(STDIN_FILENO, descriptor);
     ::shutdown(descriptor, SHUT_RDWR);
@@ -100,7 +112,37 @@ int relay_to_peer(Call& call) {
   ::_exit(0);  // the other thread may be blocked in read
 }
 
+int relay_to_peer(Call& call) {
+  const Result<config::Folders> folders = config::user_folders();
+  if (call.options.rest == std::vector<std::string>{"--peer-id"}) {
+    if (!folders.ok()) return complain_of(folders.error(), 1);
+    const auto identity = peer::read_identity(folders.value().state).value_or(std::nullopt);
+    return print(hex(identity && config::has_cluster_peer(folders.value().state)
+                         ? identity->peer.value
+                         : 0) +
+                 "\n");
+  }
+  ::signal(SIGPIPE, SIG_IGN);
+  const Result<posix::Fd> socket =
+      folders.ok() ? connect_to_own_peer(folders.value()) : folders.error();
+  const std::string status = socket.ok() ? "ready" : "error " + printable(socket.error().message);
+  if (print(std::string(client::ssh_marker) + status + "\n") != 0 || !socket.ok()) return 1;
+  relay_stdio(socket.value().get());
+}
+
 }  // namespace
+
+/// Unlike the Unix socket, the port grants nothing by itself. This is no option of ssh-relay,
+/// because an older gpl would ignore that and connect to the socket.
+int relay_to_peer_port() {
+  ::signal(SIGPIPE, SIG_IGN);
+  const Result<config::Folders> folders = config::user_folders();
+  const Result<posix::Fd> port =
+      folders.ok() ? connect_to_own_port(folders.value()) : folders.error();
+  if (port.ok()) relay_stdio(port.value().get());
+  complain(port.error().message);
+  return 1;
+}
 
 const Command ssh_relay_command = {.name = "ssh-relay", .summary = "", .run = relay_to_peer};
 

@@ -186,6 +186,7 @@ Response query_cluster(const wire::Question& request) {
   if (!folders.ok()) return {};
   client::ClusterChoice choice = cluster_choice({});
   choice.may_log_in = false;
+  choice.queue = client::QueueUse::if_present;
   const auto session = client::find_cluster(choice, folders.value(), silent);
   if (!session.ok() || session.value() == nullptr) return {};
   return session.value()->ask_for<Response>(request).value_or({});

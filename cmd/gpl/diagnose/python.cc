@@ -2,6 +2,7 @@
 #include "commands.h"
 #include "gpl/bridge/call_queries.h"
 #include "gpl/bridge/package_server.h"
+#include "gpl/config/private_queue.h"
 #include "gpl/core/text.h"
 #include "gpl/jobspec/job_request.h"
 #include "gpl/posix/spawn.h"
@@ -89,8 +90,11 @@ int query_call(const Call& call, const std::string& option) {
 int python_package(Call& call) {
   for (const char* option : {"result", "locate", "await"})
     if (call.options.has(option)) return query_call(call, option);
-  if (call.options.has("serve"))
-    return bridge::serve_package(cluster_choice(call.options), call.voice);
+  if (call.options.has("serve")) {
+    client::ClusterChoice choice = cluster_choice(call.options);
+    if (choice.peers == config::private_queue_url) choice.queue = client::QueueUse::create;
+    return bridge::serve_package(choice, call.voice);
+  }
   if (call.options.has("path")) {
     const Result<config::Folders> folders = own_folders();
     const Result<std::string> site =

@@ -5,6 +5,7 @@
 #include "gpl/client/job_words.h"
 #include "gpl/client/run_folders.h"
 #include "gpl/client/text_table.h"
+#include "gpl/config/private_queue.h"
 #include "gpl/core/text.h"
 #include "gpl/views/json.h"
 
@@ -108,7 +109,8 @@ int manage_history_limits(const Call& call) {
 bool may_have_cluster(const ParsedOptions& options, const config::Folders& folders) {
   const config::Meeting meeting = own_configuration(folders).value_or({}).meeting;
   return !cluster_choice(options).peers.empty() || !meeting.peers.empty() ||
-         !meeting.ssh_peers.empty() || ::access((folders.state + "/peer.sock").c_str(), F_OK) == 0;
+         !meeting.ssh_peers.empty() || config::find_private_queue(folders.state) ||
+         ::access((folders.state + "/peer.sock").c_str(), F_OK) == 0;
 }
 
 int list_history(Call& call) {

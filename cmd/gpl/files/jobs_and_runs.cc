@@ -4,7 +4,9 @@
 
 #include <algorithm>
 
+#include "gpl/client/private_queue.h"
 #include "gpl/client/salvaged_runs.h"
+#include "gpl/config/private_queue.h"
 #include "gpl/core/job_selector.h"
 #include "gpl/posix/clock.h"
 
@@ -78,6 +80,66 @@ Result<std::vector<client::KeptRun>> choose_runs(const client::RunFolders& folde
   return kept;
 }
 
+/// Local runs and the private queue take their numbers from one counter, so the higher is newer.
+Status choose_from_both(Call& call, const config::Folders& folders, const std::string& word,
+                        client::JobScope scope, JobsAndRuns& meant) {
+  std::vector<client::KeptRun> runs;
+  if (auto found = choose_runs(*meant.folders, {word}, scope.needs_unique_name,
+                               client::Voice(!client::is_job_name(word) || call.voice.is_quiet()));
+      found.ok())
+    runs = std::move(found).value();
+  else if (names_runs(word))
+    return found.error();
+  std::vector<client::ChosenJob> jobs;
+  if (!names_runs(word) && (runs.empty() || !number_in<std::uint64_t>(word))) {
+    if (!call.session) {
+      auto session = client::open_private_queue(folders, false, call.voice);
+      if (!session.ok()) return session.error();
+      call.session = std::move(session).value();
+      if (!call.session) return Error{Code::not_found, "the private queue was deleted"};
+    }
+    std::vector<Error> missing;
+    scope.missing = &missing;
+    scope.includes_local_runs = true;
+    auto found = client::choose_jobs(*call.session, {word}, scope);
+    if (!found.ok() && (runs.empty() || !call.session->connected())) return found.error();
+    if (missing.size() > runs.size()) return missing.back();
+    if (found.ok()) jobs = std::move(found).value();
+  }
+  const bool means_newest = word == "last" || (client::is_job_name(word) &&
+                                               word.find_first_of("*?[,") == std::string::npos);
+  if (means_newest && !runs.empty() && !jobs.empty()) {
+    if (scope.needs_unique_name && word != "last")
+      return Error{Code::invalid, "a job and a local run are named " + in_quotes(word) +
+                                      ". Select one by its number"};
+    runs.back().job > jobs.back().job.id ? jobs.clear() : runs.clear();
+  }
+  for (client::ChosenJob& job : jobs)
+    if (std::ranges::none_of(meant.jobs, [&](const client::ChosenJob& each) {
+          return each.job.id == job.job.id && each.tasks == job.tasks;
+        }))
+      meant.jobs.push_back(std::move(job));
+  for (client::KeptRun& run : runs)
+    if (std::ranges::count(meant.runs, run.job, &client::KeptRun::job) == 0)
+      meant.runs.push_back(std::move(run));
+  return success();
+}
+
+Result<JobsAndRuns> choose_with_private_queue(Call& call, const config::Folders& folders,
+                                              const std::vector<std::string>& words,
+                                              const client::JobScope& scope) {
+  Result<client::RunFolders> here = client::RunFolders::open(folders.state);
+  if (!here.ok()) return here.error();
+  JobsAndRuns meant;
+  meant.folders.emplace(std::move(here).value());
+  for (const std::string& word : words)
+    if (Status chosen = choose_from_both(call, folders, word, scope, meant); !chosen.ok())
+      return chosen.error();
+  std::ranges::stable_sort(meant.jobs, {}, [](const auto& each) { return each.job.id; });
+  std::ranges::sort(meant.runs, {}, &client::KeptRun::job);
+  return meant;
+}
+
 Result<JobsAndRuns> choose_as_typed(Call& call, const std::vector<std::string>& words,
                                     client::JobScope scope) {
   scope.everyone = call.options.has("everyone");
@@ -91,6 +153,10 @@ Result<JobsAndRuns> choose_as_typed(Call& call, const std::vector<std::string>& 
     auto session = client::find_cluster(cluster_choice(call.options), folders.value(), call.voice);
     if (!session.ok()) return session.error();
     call.session = std::move(session).value();
+    if (call.session
+            ? call.session->is_private_queue()
+            : !call.options.has("local") && config::find_private_queue(folders.value().state))
+      return choose_with_private_queue(call, folders.value(), words, scope);
   }
   std::vector<std::string> of_cluster;
   std::vector<std::string> local;

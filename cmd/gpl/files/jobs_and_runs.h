@@ -23,8 +23,8 @@ inline Error no_source_error(const client::KeptRun& run) {
 
 bool names_jobs_or_runs(const std::string& word);
 
-/// "L3" is always a local run; without a cluster every word is. Opens the call's session if it
-/// needs one.
+/// "L3" is always a local run; without a cluster every word is, or else a job of the private queue.
+/// Opens the call's session if it needs one.
 Result<JobsAndRuns> choose_jobs_and_runs(Call& call, const std::vector<std::string>& words,
                                          client::JobScope scope = {});
 

@@ -265,8 +265,8 @@ int show_status(Call& call) {
   const ParsedOptions& options = call.options;
   Result<config::Folders> folders = own_folders();
   if (!folders.ok()) return complain_of(folders.error(), exit_failed);
-  Result<std::unique_ptr<client::Session>> session =
-      client::find_cluster(cluster_choice(options), folders.value(), call.voice);
+  Result<std::unique_ptr<client::Session>> session = client::find_cluster(
+      cluster_choice(options, client::QueueUse::if_present), folders.value(), call.voice);
   if (!session.ok()) return complain_of(session.error(), exit_failed);
   if (session.value() == nullptr) {
     complain(

@@ -164,6 +164,7 @@ const Command top_command = {.name = "top",
                              .options = top_rows,
                              .help = top_help,
                              .takes = Takes::job,
-                             .needs = Needs::cluster};
+                             .needs = Needs::cluster,
+                             .queue = client::QueueUse::create};
 
 }  // namespace gpl::cmd

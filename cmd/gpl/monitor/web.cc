@@ -130,6 +130,7 @@ const Command web_command = {.name = "web",
                              .more_help = web_help_tail,
                              .takes = Takes::job,
                              .needs = Needs::cluster,
-                             .fault = web_fault};
+                             .fault = web_fault,
+                             .queue = client::QueueUse::create};
 
 }  // namespace gpl::cmd

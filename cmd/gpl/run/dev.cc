@@ -253,7 +253,8 @@ const Command dev_command = {.name = "dev",
                              .more_help = dev_help_tail,
                              .takes = Takes::refused_word,
                              .needs = Needs::cluster,
-                             .fault = dev_fault};
+                             .fault = dev_fault,
+                             .queue = client::QueueUse::create};
 const Command session_process_command = {
     .name = "__dev", .summary = "", .run = run_session_process};
 

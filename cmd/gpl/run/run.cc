@@ -45,8 +45,8 @@ Usage: gpl run [OPTIONS] -- COMMAND [ARG...]
 In a cluster, the job is queued and runs on a machine that meets its needs.
 Without one, it is a local run, which starts here immediately. Arrays,
 multi-node jobs, --checkpoint, --retries, --on-loss, --priority, --after,
---service and --allow-pending need a cluster (see 'gpl worker'). Ctrl-C
-interrupts the job. In a cluster, Ctrl-\ detaches and leaves it running.
+--service and --allow-pending start a private queue on this machine instead.
+Ctrl-C interrupts the job. In a queue, Ctrl-\ detaches and leaves it running.
 FILE.toml is a job file, which holds a command and its options; see gpl-job(5).
 SCRIPT is a Slurm batch script with #SBATCH lines; see gpl-sbatch(7).
 Options default to the project's .gpl.toml, or [tool.gpl] in its pyproject.toml.
@@ -69,7 +69,7 @@ Usage: gpl submit [OPTIONS] -- COMMAND [ARG...]
        gpl submit [OPTIONS] FILE.toml [-- ARG...]
        gpl submit [OPTIONS] SCRIPT [ARG...]
 
-This command needs a cluster ('gpl worker --detach' starts one). It returns once
+Without a cluster, it starts a private queue on this machine. It returns once
 the job and its files are stored there, and does not wait for jobs named by
 --after or --data. Pass the printed number to gpl status, logs, wait, attach,
 cancel or get. FILE.toml is a job file, which holds a command and its options;
@@ -312,20 +312,22 @@ int run(Call& call) {
   const auto& [folders, configuration, here] = around.value();
   const client::Voice voice(asked.options.has("quiet"));  // a job file may say so
   if (const std::optional<int> code = report_skipped(asked, voice)) return *code;
-  const Result<std::unique_ptr<client::Session>> found =
-      client::find_cluster(cluster_choice(asked.options), folders, voice);
-  if (!found.ok()) return complain_of(found.error(), exit_failed);
-  client::Session* session = found.value().get();
-  if (session == nullptr) jobspec::drop_queue_defaults(read.value());
-  jobspec::size_batch_job(session, asked, read.value().job, voice);
   const bool lists_grid = asked.options.has("dry-run") && grid_of(asked.job) != nullptr &&
                           std::ranges::all_of(asked.data, [](const client::DataWish& wish) {
                             return wish.job.empty();
                           });
+  const client::QueueUse queue = jobspec::needs_queue(asked) && !lists_grid
+                                     ? client::QueueUse::create
+                                     : client::QueueUse::never;
+  const Result<std::unique_ptr<client::Session>> found =
+      client::find_cluster(cluster_choice(asked.options, queue), folders, voice);
+  if (!found.ok()) return complain_of(found.error(), exit_failed);
+  client::Session* session = found.value().get();
+  if (session == nullptr) jobspec::drop_queue_defaults(read.value());
+  jobspec::size_batch_job(session, asked, read.value().job, voice);
   if (const std::string option = jobspec::needing_cluster(asked);
       session == nullptr && !option.empty() && !lists_grid)
-    return usage_error("run", option + needs_cluster_message +
-                                  (asked.options.has("local") ? ", and omit --local" : ""));
+    return usage_error("run", option + cli::format_needs_cluster(asked.options));
   Result<client::SubmissionRequest> request = jobspec::submission_of(asked, folders, here);
   if (!request.ok()) return complain_of(request.error(), exit_failed);
   jobspec::warn_of_ignored_options(

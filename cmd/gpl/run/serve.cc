@@ -22,7 +22,7 @@ constexpr const char* serve_help_head =
 Usage: gpl serve --name NAME [OPTIONS] -- COMMAND [ARG...]
        gpl serve [OPTIONS] FILE.toml
 
-This command needs a cluster ('gpl worker --detach' starts one). gpl picks a
+Without a cluster, this starts a private queue on this machine. gpl picks a
 port for the server and passes it as {port}, $PORT and $GPL_PORT. The command
 returns once a replica is ready, and the service runs until 'gpl cancel NAME'.
 Serving the same name again updates the service, and rolls back if the new

@@ -91,6 +91,7 @@ const Command invite_command = {.name = "invite",
                                 .help = invite_help,
                                 .takes = Takes::member,
                                 .needs = Needs::cluster,
-                                .fault = invite_fault};
+                                .fault = invite_fault,
+                                .queue = client::QueueUse::never};
 
 }  // namespace gpl::cmd

@@ -5,6 +5,8 @@
 
 #include "commands.h"
 #include "gpl/client/job_words.h"
+#include "gpl/client/private_queue.h"
+#include "gpl/config/private_queue.h"
 #include "gpl/config/system_worker.h"
 #include "gpl/core/members.h"
 #include "gpl/core/user_text.h"
@@ -90,7 +92,7 @@ std::string format_earlier_route(const config::Folders& folders) {
                                                                 : format(named, "unset GPL_PEERS");
   const Result<config::Configuration> settings = cli::own_configuration(folders);
   if (!settings.ok() || settings.value().meeting.ssh_peers.empty() ||
-      ::access((folders.state + "/peer/identity").c_str(), F_OK) == 0)
+      config::has_cluster_peer(folders.state))
     return "";
   return format(joined(settings.value().meeting.ssh_peers, ","),
                 "remove 'peers' from " + folders.configuration + "/gpl.toml");
@@ -125,6 +127,7 @@ int do_join(Call& call) {
     line += ". To add this machine if no worker runs here yet, run " + start;
   call.voice.say(line);
   if (!earlier_route.empty()) complain(earlier_route);
+  if (!member.is_machine()) client::report_private_queue(folders.value(), call.voice);
   if (const auto own = config::read_membership(folders.value().state).value_or(std::nullopt);
       own && own->is_worker && !own->person.empty())
     complain(

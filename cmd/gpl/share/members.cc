@@ -159,6 +159,7 @@ const Command members_command = {.name = "members",
                                  .run = do_members,
                                  .options = members_rows,
                                  .help = members_help,
-                                 .needs = Needs::cluster};
+                                 .needs = Needs::cluster,
+                                 .queue = client::QueueUse::never};
 
 }  // namespace gpl::cmd

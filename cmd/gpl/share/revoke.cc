@@ -99,6 +99,7 @@ const Command revoke_command = {.name = "revoke",
                                 .help = revoke_help,
                                 .takes = Takes::member,
                                 .needs = Needs::cluster,
-                                .fault = revoke_fault};
+                                .fault = revoke_fault,
+                                .queue = client::QueueUse::never};
 
 }  // namespace gpl::cmd

@@ -37,9 +37,8 @@ inline constexpr OptionRow everyone_row = {"everyone", OptionRow::Kind::flag, ""
 inline constexpr const char* missing_job_message =
     "missing JOB: a number, a name, 'last' or 'all'. Run 'gpl status' to list jobs";
 
-/// Follows the name of an option that was used without a cluster.
-inline constexpr const char* needs_cluster_message =
-    " needs a cluster. Run 'gpl worker --detach' to start one on this machine";
+/// Follows the name of an option that was used without a cluster or a private queue.
+std::string format_needs_cluster(const ParsedOptions& options);
 
 /// probe::user_folders(). When this machine has another name or id than before, it says so once.
 Result<config::Folders> own_folders();
@@ -48,12 +47,13 @@ Result<config::Folders> own_folders();
 Result<config::Configuration> own_configuration(const config::Folders& folders);
 
 /// What --local and --peers say, or GPL_PEERS.
-client::ClusterChoice cluster_choice(const ParsedOptions& options);
+client::ClusterChoice cluster_choice(const ParsedOptions& options,
+                                     client::QueueUse queue = client::QueueUse::never);
 
 /// The session of a command that needs a cluster. `voice` outlives it.
-Result<std::unique_ptr<client::Session>> open_session(const ParsedOptions& options,
-                                                      const client::Voice& voice,
-                                                      bool prefers_here = false);
+Result<std::unique_ptr<client::Session>> open_session(
+    const ParsedOptions& options, const client::Voice& voice,
+    client::QueueUse queue = client::QueueUse::if_present, bool prefers_here = false);
 
 /// What --since says, a time ago or a date and time here; nothing: it was not given.
 Result<std::optional<Instant>> since_of(const ParsedOptions& options);

@@ -10,6 +10,9 @@
 
 namespace gpl::client {
 
+/// Whether a command uses the private queue if there is no cluster.
+enum class QueueUse { never, if_present, create };
+
 /// How the user named a cluster on the command line.
 struct ClusterChoice {
   bool local = false;  ///< --local: the embedded peer, whatever else there is
@@ -22,6 +25,7 @@ struct ClusterChoice {
   bool may_log_in = true;
   /// If no peers are named, those of the current directory's project apply.
   bool uses_project = false;
+  QueueUse queue = QueueUse::never;
 };
 
 /// A session with a peer; null: there is no cluster, and the embedded peer is to do it. In order:
@@ -32,7 +36,7 @@ struct ClusterChoice {
 /// runs a job by itself in silence: when nobody answers this is Code::not_found, with what was
 /// tried. Code::denied for a key that is missing (of named peers), is none, or is refused;
 /// Code::invalid for what is no HOST:PORT. The ssh:// entries of gpl.toml apply if the user has no
-/// peer on this machine.
+/// peer on this machine. The private queue comes last, and only as `choice.queue` allows.
 Result<std::unique_ptr<Session>> find_cluster(const ClusterChoice& choice,
                                               const config::Folders& folders, const Voice& voice);
 

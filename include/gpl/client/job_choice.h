@@ -70,6 +70,7 @@ struct JobScope {
   bool records = false;  ///< with `details`: also packages and GPUs, for provenance.h
   /// For destructive commands: a name that several ended jobs share does not mean the newest.
   bool needs_unique_name = false;
+  bool includes_local_runs = false;  ///< the caller compares the private queue's jobs with them
 };
 
 /// The questions for a selector. A number names a job whosever it is.

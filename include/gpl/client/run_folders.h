@@ -65,6 +65,11 @@ class RunFolders {
 
   /// A new one under the next number, with an empty `work`.
   Result<Run> make();
+  /// Reserves a number for the private queue's next job, which would otherwise get `next`. Returns
+  /// the lowest number above all local runs. It never waits: nothing means "try again".
+  std::optional<JobId> reserve_for_queue(JobId next);
+  /// The highest number that a local run or the private queue has taken.
+  JobId last_number() const;
   /// Code::busy while another process works with it, Code::not_found.
   Result<Run> open_existing(JobId job) const;
   /// The numbers there are, ascending.
@@ -94,12 +99,14 @@ class RunFolders {
  private:
   RunFolders(std::string path, posix::Fd folder)
       : path_(std::move(path)), folder_(std::move(folder)) {}
-  Result<JobId> next_number();
+  Result<JobId> next_number(JobId at_least = {}, bool waits = true);
   Status finish_killed(const Run& run) const;
   std::string path_of(JobId job) const { return path_ + "/" + std::to_string(job.value); }
 
   std::string path_;
   posix::Fd folder_;
+  JobId last_reserved_;
+  JobId above_runs_;
 };
 
 }  // namespace gpl::client

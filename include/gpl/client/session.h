@@ -129,6 +129,7 @@ class Session {
   bool crosses_network() const { return greeted_ && (ssh() || connection_->crosses_network()); }
   /// Set if the session runs through ssh. No other peer can be reached then.
   const std::optional<SshHost>& ssh() const { return place_.ssh; }
+  bool is_private_queue() const { return static_cast<bool>(place_.start_peer); }
   /// Names the job in what is said while the peer is away.
   void set_job(JobId job) { job_ = job; }
   /// Never gives up reconnecting from now on.

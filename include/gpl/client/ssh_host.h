@@ -25,6 +25,8 @@ class SshHost {
                                    bool may_log_in = true);
 
   const SshAddress& address() const { return address_; }
+  /// The user, host name and port that the user's settings give for it.
+  const SshAddress& destination() const { return destination_; }
   std::vector<std::string> command(const std::string& script) const;
   /// Waits for the script and returns its stdout and stderr. If it fails, they are the message.
   Result<std::string> run(const std::string& script, std::string_view input = {}) const;
@@ -36,6 +38,7 @@ class SshHost {
 
  private:
   SshAddress address_;
+  SshAddress destination_;
   std::vector<std::string> arguments_;  ///< "ssh" and its options
 };
 

@@ -64,9 +64,10 @@ struct Configuration {
   FeatureLevel max_feature_level = newest_feature_level;
   /// Jobs that exceed a limit are killed. If unset, only the system worker kills them.
   std::optional<bool> enforce_limits;
-  std::uint32_t max_processes = 16'384;  ///< of one attempt, including threads; 0: no limit
-  std::optional<Duration> max_grace;     ///< see ResourceLimits
-  bool votes = true;                     ///< the machine may become a voter
+  std::uint32_t max_processes = 16'384;     ///< of one attempt, including threads; 0: no limit
+  std::optional<Duration> max_grace;        ///< see ResourceLimits
+  Duration queue_idle_time = seconds(300);  ///< after which the private queue's peer exits
+  bool votes = true;                        ///< the machine may become a voter
   bool evict_inputs = false;  ///< a full disk may cost the last copy of an ended job's inputs
   /// Each owner's jobs run under a separate account. If unset, the system worker isolates them.
   std::optional<bool> isolate_jobs;

@@ -52,6 +52,10 @@ std::vector<OtherPeer> other_peers(const std::string& path);
 /// machine's: says which there are, and what to do then. Empty without any.
 std::string words_on_other_peers(const std::string& path);
 
+/// In a job, makes this process use the directories of the job's worker. The job's own variables
+/// need not lead there.
+void use_worker_directories();
+
 /// Where the socket `name` of a state folder is: in the folder itself, or, since a socket's path
 /// has at most 107 bytes (unix(7)), in /tmp/gpl-UID under a name made from the folder's. That
 /// folder is made with mode 0700; Code::denied when what is there is another user's or open to

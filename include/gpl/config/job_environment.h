@@ -12,23 +12,6 @@
 /// variables that it passes on. In a local run, the calling process is the worker.
 namespace gpl::config {
 
-/// A card, or one of its MIG slices.
-struct ListedDevice {
-  const Accelerator* card = nullptr;
-  std::string name;  ///< the card's ID, or the slice's UUID
-  bool is_by_index = false;
-};
-
-/// Resolves a list of indexes, UUIDs and unambiguous UUID prefixes among `cards`, which are of one
-/// kind. The list ends at its first invalid entry, such as "-1". Repeated entries are kept.
-std::vector<ListedDevice> resolve_device_list(std::string_view list,
-                                              const std::vector<ListedDevice>& cards);
-
-/// Removes the CUDA cards and MIG slices that a value of CUDA_VISIBLE_DEVICES does not select. As
-/// in CUDA, indexes and UUIDs do not mix, and a repeated card selects nothing. An empty value
-/// stands for an unset variable, and removes nothing.
-void keep_visible_cards(std::string_view value, std::vector<Accelerator>& cards);
-
 /// Returns this process's CUDA_VISIBLE_DEVICES, or "" if it is unset. Also returns "" inside a gpl
 /// job that has GPUs: that job holds the listed cards, so waiting for them would never end.
 std::string inherited_visible_cards();

@@ -47,12 +47,15 @@ struct Placing {
 /// A job whose dependency ended otherwise than it asks can never begin: it ends at once as
 /// FailedToStart with exit code 125, now or when that happens.
 struct Submit {
+  static constexpr JobId max_lowest_id{std::uint64_t{1} << 40U};
   RequestId request;
   Submitter submitter;
   JobDescription job;
   std::vector<Placing> placings;
   Instant at;
   Hint<4, std::string> packages = {};  ///< PackageRecord::list, if the state lacks it
+  /// The job gets at least this number, because local runs have taken the lower ones.
+  Hint<5, JobId> lowest_id = {};
   friend bool operator==(const Submit&, const Submit&) = default;
 };
 /// Not of a job that is held, or blocked by a dependency; at most as many placings of an array at a

@@ -7,13 +7,12 @@
 #include <vector>
 
 #include "gpl/core/cluster_state.h"
+#include "gpl/core/owner.h"
 
 /// Relates jobs to the accounts of people.
 namespace gpl {
 
-/// The member's name, or else the login name, or else "". The result points into the arguments.
-std::string_view person_of(const Submitter& submitter, const JobDescription& job);
-/// The same for a submitted job. Every version of a service counts for the service's owner.
+/// See core/owner.h. Every version of a service counts for the service's owner.
 std::string_view person_of(const JobRecord& job);
 QueueName queue_of(const JobRecord& job);
 /// The name for messages and tables.

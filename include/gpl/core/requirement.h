@@ -10,6 +10,7 @@
 #include "gpl/core/container.h"
 #include "gpl/core/device.h"
 #include "gpl/core/environment.h"
+#include "gpl/core/environment_variable.h"
 #include "gpl/core/platform.h"
 #include "gpl/core/result.h"
 #include "gpl/core/version.h"
@@ -95,6 +96,14 @@ struct HostSelection {
   friend bool operator==(const HostSelection&, const HostSelection&) = default;
 };
 
+/// The part of a worker's environment that a job of a private queue takes from its own shell.
+struct SubmittingShell {
+  static constexpr std::size_t max_bytes = 32768;   ///< of all names and values
+  std::string visible_cards = {};                   ///< CUDA_VISIBLE_DEVICES; "": all cards
+  std::vector<EnvironmentVariable> variables = {};  ///< PATH, and others that a worker passes on
+  friend bool operator==(const SubmittingShell&, const SubmittingShell&) = default;
+};
+
 /// What a job asks of the peer that runs it.
 struct Requirement {
   static constexpr std::size_t max_excluded = 64;
@@ -131,6 +140,7 @@ struct Requirement {
   /// The GPU code in the uploaded program. The client sets it only if some machine suits it.
   Hint<5, Boxed<FrameworkBuild>> gpu_code = {};
   Since<5, Boxed<ToolEnvironment>> tools = {};
+  Since<5, Boxed<SubmittingShell>> shell = {};
 
   const Platform* needed_platform() const { return *platform ? platform->get() : built_for->get(); }
   bool wants_environment() const { return !frameworks.empty() || !environment.empty(); }

@@ -19,8 +19,6 @@ Status validate_service_name(std::string_view name);
 Status validate_service_options(const JobDescription& job);
 /// Returns "GPL_SERVICE_MY_LLM" for "my-llm".
 std::string service_variable(std::string_view name);
-/// A user with a client key is the same through every peer.
-bool is_same_user(const Submitter& one, const Submitter& other);
 /// Returns the port without which the job cannot run, or 0.
 std::uint16_t fixed_port_of(const JobDescription& job);
 

@@ -17,6 +17,10 @@ struct Submitter {
   Hint<3, std::string> person = {};
   /// The name of `uid`, if `peer` is a system worker that shares its accounts and vouches for it.
   Hint<4, std::string> account = {};
+  /// The ID of the client key that the caller has proved on a connection through ssh.
+  Hint<5, std::string> device = {};
+  /// With `device`: the name of its earlier jobs for fair share, if this login has another.
+  Hint<5, std::string> counted_as = {};
   friend auto operator<=>(const Submitter&, const Submitter&) = default;
 };
 

@@ -92,6 +92,12 @@ Result<JobRequest> read_job_request(const std::string& command,
 /// The first thing asked for that makes no sense without a cluster, as a person wrote it
 /// ("--retries"); "" when there is none.
 std::string needing_cluster(const JobRequest& asked);
+/// Whether the job needs a queue even without the project's defaults for one.
+bool needs_queue(const JobRequest& asked);
+/// The same for the options of `gpl call` or `gpl map`, without reading any file that they name.
+bool call_needs_queue(const cli::ParsedOptions& options);
+/// The names of the options that need a queue.
+std::vector<std::string> queue_options();
 
 /// What the job is to whoever runs it, with the secrets' values, from the environment here.
 /// Code::invalid for a secret that is not set.

@@ -21,6 +21,13 @@
 
 namespace gpl::peer {
 
+/// A private queue opens no port, and stops its loop when it has had no job and no client.
+struct PrivateQueueOptions {
+  Duration idle_time;
+  /// See RunFolders::reserve_for_queue.
+  std::function<std::optional<JobId>(JobId)> reserve_job_number;
+};
+
 struct PeerOptions {
   std::optional<auth::Key> key;  ///< of the cluster; there has to be one
   std::string state_folder;      ///< all that the peer keeps, and its sockets
@@ -34,6 +41,8 @@ struct PeerOptions {
   bool mdns = true;
   std::optional<PeerId> enrolled_id;  ///< with `join`: the ID under which the roster lists it
   std::optional<EphemeralOptions> ephemeral;
+  std::optional<PrivateQueueOptions> private_queue;
+  std::optional<net::PeerAddress> public_address;  ///< the first address in tickets
   /// A line, without its end: of what went wrong, or what happened.
   enum class Matter { trouble, event };
   std::function<void(Matter, const std::string&)> log;
@@ -84,6 +93,9 @@ class Peer {
   /// Removes what makes the state folder a peer's. Requires that no Peer of it lives.
   static Status clean_up(const std::string& state_folder,
                          const std::function<void()>& remove_credentials = {});
+  /// Moves the peer's data to another directory on the same file system. Requires that neither the
+  /// peer nor its keeper runs. Repeating it completes a move that was interrupted.
+  static Status move_data(const std::string& state_folder, const std::string& destination);
 
  private:
   struct State;

@@ -23,4 +23,8 @@ int start_worker_service();
 /// Prints whether the running peer survives logout and reboot. Returns the exit code.
 int report_worker_persistence();
 
+/// Prints what it means that other users run workers on this machine, if any do. Returns the exit
+/// code.
+int report_other_clusters();
+
 }  // namespace gpl::startup

@@ -34,7 +34,7 @@ struct Questions
                    RotateKey, AskMembers, AskAuditTrail, AskTrustedMachines, AskGangKey, SetQuota,
                    AskUsage, AddPool, ControlPool, AskPools, AskPoolLog, HandOver, AskLoad,
                    AskResources, KeepResources, AskStatistics, RecordCheckpoint, SetHistoryLimits,
-                   AskTasks, AskQueue, RequeueJob, AskGrant> {};
+                   AskTasks, AskQueue, RequeueJob, AskGrant, ProveDevice> {};
 using Question = OneOf<Questions>;
 struct ClientMessage {
   std::uint32_t question = 0;

@@ -55,6 +55,8 @@ struct RerunJob {
   /// new files, to which the peer adds those of the original tree that are not under these paths.
   Since<4, Boxed<std::vector<std::string>>> replaced_paths = {};
   Hint<4, std::string> packages = {};  ///< as in SubmitJob
+  Since<5, Boxed<SubmittingShell>> shell =
+      {};  ///< as in Requirement; it also applies with `description`
 };
 /// To the process group of a task that runs.
 struct SignalTask {

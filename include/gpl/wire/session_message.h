@@ -22,6 +22,14 @@ struct Hello {
   Hint<3, std::string> user = {};
   /// From a peer: the highest level of a job that every machine of its cluster could start.
   Hint<5, FeatureLevel> job_level = {};
+  /// From a peer to a client that connects through ssh: a new public key, for ProveDevice.
+  Hint<5, std::string> challenge = {};
+};
+/// Follows a Hello with a challenge, and has no response. See auth/device_proof.h.
+struct ProveDevice {
+  static constexpr FeatureLevel added_in = 5;
+  std::string key;  ///< the client's static public key
+  std::string proof;
 };
 /// The number of a client protocol is its feature level.
 inline constexpr std::uint32_t oldest_client_protocol = first_feature_level;

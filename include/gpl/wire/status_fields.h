@@ -11,6 +11,8 @@ namespace gpl::wire {
 /// reasons that can be recognized are `lost_contact` and `max_failures`.
 JobStatus status_of(const JobSummary& job);
 PeerState state_of(const PeerSummary& peer);
+/// Whether it is neither unreachable nor given up.
+bool is_reachable(const PeerSummary& peer);
 
 inline bool has_ended(const JobSummary& job) { return status_of(job).state == JobState::ended; }
 

@@ -29,6 +29,7 @@
 #include "gpl/client/job_choice.h"
 #include "gpl/client/job_grid.h"
 #include "gpl/client/job_platform.h"
+#include "gpl/client/private_queue.h"
 #include "gpl/client/project_layout.h"
 #include "gpl/client/status_table.h"
 #include "gpl/client/taken_files.h"
@@ -161,6 +162,7 @@ Status upload_with_retries(Session& session, const std::function<Status()>& uplo
 
 Result<Submission> Submission::begin(Session& session, SubmissionRequest request,
                                      const Voice& voice) {
+  request.job.requirement.shell = shell_for(session);
   Result<std::vector<std::string>> of_tasks = stage_task_files(request);
   if (!of_tasks.ok()) return of_tasks.error();
   std::vector<std::string> task_paths = std::move(of_tasks).value();

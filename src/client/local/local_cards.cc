@@ -7,6 +7,7 @@
 #include "gpl/attempt/device_ledger.h"
 #include "gpl/config/job_environment.h"
 #include "gpl/core/text.h"
+#include "gpl/core/visible_cards.h"
 #include "gpl/posix/clock.h"
 
 namespace gpl::client {
@@ -100,7 +101,7 @@ void LocalCards::note_holds(const std::vector<Accelerator>& cards) {
 
 void LocalCards::complete(std::vector<Accelerator>& cards) {
   probe_ended_at_ = probe_clock();
-  config::keep_visible_cards(visible_, cards);
+  keep_visible_cards(visible_, cards);
   note_holds(cards);
   for (Accelerator& card : cards) {
     if (!has_own_usage(card) || !card.memory_used_bytes) continue;

@@ -138,10 +138,11 @@ Result<RunFolders> RunFolders::open(const std::string& state_folder) {
 }
 
 // The last number given out is the content of a file, whose lock makes the step atomic.
-Result<JobId> RunFolders::next_number() {
+Result<JobId> RunFolders::next_number(JobId at_least, bool waits) {
   posix::Fd file(::openat(folder_.get(), "last", O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
   if (!file.valid()) return posix::io_error("cannot open " + path_ + "/last");
-  while (::flock(file.get(), LOCK_EX) != 0) {
+  while (::flock(file.get(), waits ? LOCK_EX : LOCK_EX | LOCK_NB) != 0) {
+    if (errno == EWOULDBLOCK) return Error{Code::busy, path_ + "/last is locked"};
     if (errno != EINTR) return posix::io_error("cannot lock " + path_ + "/last");
   }
   char text[24];
@@ -149,7 +150,7 @@ Result<JobId> RunFolders::next_number() {
   if (got < 0) return posix::io_error("cannot read " + path_ + "/last");
   const std::uint64_t last =
       got > 0 ? number_in<std::uint64_t>({text, static_cast<std::size_t>(got)}).value_or(0) : 0;
-  const JobId next{last + 1 == 0 ? 1 : last + 1};
+  const JobId next = std::max(at_least, JobId{last + 1 == 0 ? 1 : last + 1});
   const std::string bytes = std::to_string(next.value);
   const ssize_t put = ::pwrite(file.get(), bytes.data(), bytes.size(), 0);
   if (put != static_cast<ssize_t>(bytes.size())) {
@@ -158,6 +159,20 @@ Result<JobId> RunFolders::next_number() {
   // What was there before can be longer only if it was damaged.
   if (::ftruncate(file.get(), put) != 0) return posix::io_error("cannot write " + path_ + "/last");
   return next;
+}
+
+std::optional<JobId> RunFolders::reserve_for_queue(JobId next) {
+  const Result<JobId> number = next_number(next, false);
+  // On a full disk, local runs get no numbers either.
+  if (!number.ok()) return number.error().code == Code::busy ? std::nullopt : std::optional(next);
+  if (number.value().value != last_reserved_.value + 1) above_runs_ = number.value();
+  last_reserved_ = number.value();
+  return above_runs_;
+}
+
+JobId RunFolders::last_number() const {
+  const std::string text = posix::read_file_at(folder_.get(), "last", 24).value_or("");
+  return JobId{number_in<std::uint64_t>(text).value_or(0)};
 }
 
 Result<RunFolders::Run> RunFolders::make() {

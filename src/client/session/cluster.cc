@@ -12,10 +12,12 @@
 #include <vector>
 
 #include "client/session/places.h"
+#include "gpl/client/private_queue.h"
 #include "gpl/config/configuration.h"
 #include "gpl/config/folders.h"
 #include "gpl/config/key_file.h"
 #include "gpl/config/membership_file.h"
+#include "gpl/config/private_queue.h"
 #include "gpl/config/project_file.h"
 #include "gpl/config/system_worker.h"
 #include "gpl/core/user_text.h"
@@ -165,11 +167,13 @@ class Search {
         key_(config::key_file_path(folders.configuration)),
         has_joined_(path_exists(config::membership_path(folders.state))),
         has_key_(has_joined_ || path_exists(key_)),
+        is_private_(config::is_private_queue(folders.state)),
         // It is about to be one while a worker founds or joins.
-        is_member_(path_exists(identity_) ||
-                   (has_key_ && path_exists(folders.state + "/peer/lock"))) {}
+        is_member_(!is_private_ && (path_exists(identity_) ||
+                                    (has_key_ && path_exists(folders.state + "/peer/lock")))) {}
 
   Found find() {
+    if (choice_.peers == config::private_queue_url) return ask_private_queue();
     if (!choice_.peers.empty() && choice_.only_here)
       return Error{Code::invalid,
                    "this command applies only to the peer on this machine. Remove --peers or unset "
@@ -235,6 +239,18 @@ class Search {
     return found.ok() ? found.value() != nullptr : !is_nobody(found);
   }
 
+  /// A Python program keeps this name after the queue has become an ordinary peer.
+  Found ask_private_queue() {
+    if (!config::find_private_queue(folders_.state) && is_member_) return find_without_ssh();
+    Found found = open_private_queue(folders_, choice_.queue == QueueUse::create, voice_);
+    if (!found.ok() || found.value() != nullptr) return found;
+    if (choice_.queue != QueueUse::create)
+      return Error{Code::not_found, "you have no private queue on this machine"};
+    return Error{Code::not_found,
+                 "this work needs a cluster, and gpl starts no private queue because " +
+                     private_queue_obstacle(folders_) + ". See 'gpl worker --help'"};
+  }
+
   Found ask_listed() {
     std::vector<std::string> direct;
     std::vector<std::string> urls;
@@ -258,10 +274,20 @@ class Search {
       if (!found.ok()) continue;
       if (address != addresses.front())
         voice_.say(urls.front() + " is unavailable, so this command uses " + address.url() +
-                   ". Job names and 'last' may refer to other jobs there");
+                   (knows_this_device(*found.value())
+                        ? ""
+                        : ". Job names and 'last' may refer to other jobs there"));
       return found;
     }
     return Error{Code::not_found, tried_};
+  }
+
+  /// Whether the cluster has recorded this machine's key with the user's newest job.
+  static bool knows_this_device(Session& session) {
+    const auto last = session.ask_for<wire::JobList>(
+        wire::ListJobs{{{wire::JobQuery::Which::last, {}, {}, false}}});
+    return last.ok() && !last.value().jobs.empty() &&
+           !last.value().jobs.front().submitter.device->empty();
   }
 
   Found ask_through_ssh(const SshAddress& address) const {
@@ -270,6 +296,9 @@ class Search {
     PeerPlace place;
     place.ssh = std::move(host).value();
     place.patience = {};
+    Result<auth::KeyPair> device = client_key_pair(folders_.state);
+    if (!device.ok()) return std::move(device).error();
+    place.device = std::move(device).value();
     return Session::connect(std::move(place), voice_);
   }
 
@@ -310,6 +339,7 @@ class Search {
 
   /// Null: there is no peer.
   Found ask_this_machine() {
+    if (is_private_) return std::unique_ptr<Session>();
     PeerPlace place;
     place.patience = is_member_ ? own_patience : Duration();
     Result<std::string> own = config::socket_path(folders_.state, "peer.sock");
@@ -406,6 +436,7 @@ class Search {
   std::string key_;
   bool has_joined_;
   bool has_key_;
+  bool is_private_;  ///< the peer of the state directory is the private queue
   bool is_member_;
   std::string tried_;
 };
@@ -421,7 +452,9 @@ Result<std::unique_ptr<Session>> find_cluster(const ClusterChoice& choice,
     if (!peers.ok()) return peers.error();
     chosen.peers = std::move(peers).value();
   }
-  return Search(chosen, folders, voice).find();
+  Found found = Search(chosen, folders, voice).find();
+  if (!found.ok() || found.value() != nullptr || choice.queue == QueueUse::never) return found;
+  return open_private_queue(folders, choice.queue == QueueUse::create, voice);
 }
 
 Result<std::unique_ptr<Session>> connect_with(const Proof& proof, const ClusterChoice& choice,
@@ -435,13 +468,17 @@ Result<std::unique_ptr<Session>> need_cluster(const ClusterChoice& choice,
   if (!session.ok() || session.value() != nullptr) return session;
   if (!choice.local && config::system_worker_access() == config::SystemWorkerAccess::denied)
     return Error{Code::denied, config::system_worker_access_hint()};
-  return Error{Code::not_found,
-               choice.local
-                   ? "this command needs a cluster and cannot be used with --local"
-                   : "this machine is not in a cluster. Create one with 'gpl worker --detach', or "
-                     "join one with 'gpl key set' and 'gpl worker --join --detach'. If you have a "
-                     "ticket, run 'gpl join'. On a login node, use 'gpl coordinator --detach'. "
-                     "To use a server, run 'gpl init ssh://HOST'"};
+  if (choice.local)
+    return Error{Code::not_found, "this command needs a cluster and cannot be used with --local"};
+  const std::string obstacle =
+      choice.queue == QueueUse::create ? private_queue_obstacle(folders) : "";
+  return Error{
+      Code::not_found,
+      "this machine is not in a cluster" +
+          (obstacle.empty() ? "" : ", and gpl starts no private queue because " + obstacle) +
+          ". Create one with 'gpl worker --detach', or join one with 'gpl key set' and 'gpl worker "
+          "--join --detach'. If you have a ticket, run 'gpl join'. On a login node, use 'gpl "
+          "coordinator --detach'. To use a server, run 'gpl init ssh://HOST'"};
 }
 
 }  // namespace gpl::client

@@ -6,6 +6,8 @@
 #include <span>
 
 #include "client/session/job_names.h"
+#include "gpl/client/run_folders.h"
+#include "gpl/config/folders.h"
 #include "gpl/core/job_selector.h"
 #include "gpl/core/text.h"
 
@@ -39,6 +41,19 @@ std::vector<std::optional<TaskRange>> tasks_chosen(const JobSelector& selector, 
     chosen.emplace_back(range.tasks);
   }
   return chosen.empty() ? std::vector{selector.tasks} : chosen;
+}
+
+/// Local runs and the private queue take their numbers from one counter.
+void warn_of_later_run(Session& session, JobId last) {
+  const Result<config::Folders> folders = config::user_folders();
+  const auto runs = folders.ok() ? RunFolders::open(folders.value().state) : folders.error();
+  const JobId newest = runs.ok() ? runs.value().last_number() : JobId{};
+  if (newest <= last) return;
+  if (const auto found = list_jobs(session, ask_about(newest).queries, false);
+      found.ok() && found.value().empty())
+    Voice(false).complain("warning: 'last' means " + name_of_job(last) +
+                          " here, because the later local run " + local_name(newest) +
+                          " is not in the queue");
 }
 
 /// For the words that are single job numbers, as a shell's expansion gives them.
@@ -228,6 +243,9 @@ Result<std::vector<ChosenJob>> choose_jobs(Session& session, const std::vector<s
     Result<std::vector<wire::JobSummary>> jobs = list_jobs(
         session, queries_of(selector.value(), scope), scope.details || names_tasks, scope.records);
     if (!jobs.ok()) return std::move(jobs).error();
+    if (selector.value().kind == JobSelector::Kind::last && session.is_private_queue() &&
+        !scope.includes_local_runs && !jobs.value().empty())
+      warn_of_later_run(session, jobs.value().back().id);
     const std::size_t missed = missing.size();
     // Of a range those that there are; one that was named by its number has to be there.
     for (const JobSelector::Range& range : selector.value().ranges)

@@ -124,7 +124,7 @@ std::string other_route_hint(Session& session, const std::string& name) {
   if (newest == nullptr) return "";
   return "\n" + name_of_job(newest->id) + " was submitted as " +
          printable(newest->user->empty() ? newest->submitter_name : *newest->user) +
-         ". If that is you, use its number: a key and each ssh:// host count as separate users";
+         ". If that is you, use its number: it came from another machine, or from an older gpl";
 }
 
 Result<JobSelector> selector_by_name(Session& session, const std::string& text,

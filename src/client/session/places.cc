@@ -11,6 +11,7 @@
 #include "gpl/config/key_file.h"
 #include "gpl/config/membership_file.h"
 #include "gpl/core/text.h"
+#include "gpl/net/ssh_link.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/record.h"
@@ -94,6 +95,10 @@ std::optional<Places::Place> Places::next() {
 }
 
 void Places::resolve(const net::PeerAddress& address) {
+  if (net::is_ssh_link(address)) {
+    if (tried_.insert(net::to_text(address)).second) numeric_.push_back(address);
+    return;
+  }
   Result<std::vector<std::string>> hosts = net::resolve(address.host);
   if (!hosts.ok()) return note(std::move(hosts).error());
   for (std::string& host : hosts.value()) {

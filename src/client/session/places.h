@@ -9,6 +9,7 @@
 #include <variant>
 #include <vector>
 
+#include <functional>
 #include "gpl/auth/handshake.h"
 #include "gpl/auth/key.h"
 #include "gpl/client/known_machines.h"
@@ -55,7 +56,10 @@ struct PeerPlace {
   Duration listen_every = seconds(5);  ///< whether a peer still says something
   /// A session over TCP that lasts longer asks its peer where else it could go on.
   Duration before_learning = seconds(2);
-  std::optional<SshHost> ssh = {};  ///< instead of sockets and addresses
+  std::optional<SshHost> ssh = {};           ///< instead of sockets and addresses
+  std::optional<auth::KeyPair> device = {};  ///< identifies this machine through every ssh host
+  /// Set for the private queue. Starts its peer unless that is running, and returns whether it did.
+  std::function<Result<bool>()> start_peer = {};
 };
 
 /// The places of a PeerPlace in rounds, each tried once a round, and what came of each. Names are

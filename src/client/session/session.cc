@@ -8,6 +8,7 @@
 #include <cassert>
 #include <csignal>
 
+#include "gpl/auth/device_proof.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/machine_info.h"
 #include "gpl/posix/spawn.h"
@@ -317,6 +318,16 @@ void Session::try_later() {
   if (connections_ == 0 ? places_.refused() : places_.all_refused()) return give_up(places_.why());
   if (waited_ >= patience) return give_up(gone());
   waited_ = sum(waited_, backoff_);
+  if (place_.start_peer) {
+    const Result<bool> started = place_.start_peer();
+    if (!started.ok()) return give_up(started.error());
+    if (started.value()) {
+      // A peer that crashes at every start must not be started for long.
+      waited_ = sum(waited_, milliseconds(patience.count_ms / 10));
+      retry_ = loop_->after({}, [this] { dial(); });
+      return;
+    }
+  }
   if (waited_ > silence) say_waiting();
   retry_ = loop_->after(backoff_, [this] { dial(); });
   const Duration doubled = milliseconds(backoff_.count_ms * 2);
@@ -435,6 +446,9 @@ void Session::greet(wire::Answer& answer) {
   if (uses_tcp && connections_ == 1 && !place_.proof->machines) {
     learning_ = loop_->after(place_.before_learning, [this] { learn_peers(); });
   }
+  if (place_.device && !hello->challenge->empty())
+    say(next_question_++, wire::ProveDevice{auth::bytes_of(place_.device->public_half),
+                                            auth::prove_device(*place_.device, *hello->challenge)});
   for (const auto& [number, asked] : outstanding_) ask_anew(number);
   if (uses_tcp && place_.proof->machines && place_.proof->purpose == auth::Purpose::client)
     learn_machines();

@@ -59,6 +59,9 @@ Result<SshHost> SshHost::configure(SshAddress address, const std::string& state_
   if (int status = ssh.wait_for_status(); status != 0)
     return host.failure(WEXITSTATUS(status), ssh.err());
   const std::string settings = ssh.out();
+  host.destination_ = {std::string(ssh_setting(settings, "user")),
+                       std::string(ssh_setting(settings, "hostname")),
+                       number_in<std::uint16_t>(ssh_setting(settings, "port")).value_or(0)};
   const auto has = [&](const char* name) { return !ssh_setting(settings, name).empty(); };
 
   if (has("remotecommand")) add({"-oRemoteCommand=none"});
@@ -94,7 +97,8 @@ Result<std::string> SshHost::run(const std::string& script, std::string_view inp
   const std::string output = posix::read_stream_file(out.value());
   const std::size_t start = output.find(ssh_marker);
   if (start == std::string::npos || exit_code == 255)
-    return failure(exit_code, posix::read_stream_file(errors.value()));
+    return failure(exit_code,
+                   output.substr(0, start) + "\n" + posix::read_stream_file(errors.value()));
   std::string text(trimmed(std::string_view(output).substr(start + ssh_marker.size())));
   if (exit_code == 0) return text;
   return Error{Code::io, text.empty() ? "exit code " + std::to_string(exit_code) : text};

@@ -148,11 +148,6 @@ std::string device_cell(const PeerView& view) {
   return cell.empty() ? "-" : cell;
 }
 
-bool is_reachable(const wire::PeerSummary& peer) {
-  const wire::PeerState state = state_of(peer);
-  return state != wire::PeerState::unreachable && state != wire::PeerState::given_up;
-}
-
 std::string peer_state_cell(const wire::PeerSummary& peer, Instant now) {
   const PeerView& view = peer.view;
   const wire::PeerState state = state_of(peer);
@@ -270,7 +265,7 @@ std::string fault_tolerance(const wire::ClusterStatus& status) {
   if (status.unprotected)
     return "The queue has no current second copy, because the other peer is down or behind.";
   if (status.can_lose == 0)
-    return std::ranges::all_of(status.peers, is_reachable)
+    return std::ranges::all_of(status.peers, wire::is_reachable)
                ? "Cannot tolerate the loss of a machine."
                : "Cannot tolerate the loss of another machine.";
   if (status.voters == 1)
@@ -310,7 +305,7 @@ std::string lost_leader_advice(const wire::ClusterStatus& status) {
 }
 
 std::string cluster_line(const wire::ClusterStatus& status) {
-  const auto up = std::ranges::count_if(status.peers, is_reachable);
+  const auto up = std::ranges::count_if(status.peers, wire::is_reachable);
   const std::string line =
       (status.cluster.empty() ? "New cluster" : "Cluster " + printable(status.cluster)) + ": " +
       (*status.is_incomplete
@@ -343,7 +338,7 @@ std::string peers_text(const std::vector<wire::PeerSummary>& peers, const Screen
     table.header = {"PEER", "STATE", "PART", "ADDRESS", "CPUS", "MEMORY", "GPUS IN USE", "LABELS"};
   if (with_versions) table.header.emplace_back("VERSION");
   std::vector<std::reference_wrapper<const wire::PeerSummary>> ordered(peers.begin(), peers.end());
-  if (peers.size() > max_rows_on(screen)) std::ranges::stable_sort(ordered, {}, is_reachable);
+  if (peers.size() > max_rows_on(screen)) std::ranges::stable_sort(ordered, {}, wire::is_reachable);
   for (const wire::PeerSummary& peer : ordered) {
     const bool answers = is_reachable(peer);
     std::vector<std::string> cells = {printable(peer.view.name), peer_state_cell(peer, screen.now)};

@@ -100,7 +100,8 @@ using RequirementFields = FieldTable<
     Field<&Requirement::is_exclusive, session, rerun>,
     Field<&Requirement::same_path, notification, session, rerun>,
     Field<&Requirement::gpu_code, session, rerun>,
-    Field<&Requirement::tools, interpreter, session, rerun_merged>>;
+    Field<&Requirement::tools, interpreter, session, rerun_merged>,
+    Field<&Requirement::shell, interpreter, notification, build>>;
 
 using DescriptionFields = FieldTable<
     Field<&JobDescription::shape, history, rerun>,

@@ -331,7 +331,21 @@ static Status validate_carried(const Requirement& requirement) {
   return success();
 }
 
+static Status check_shell(const Requirement& requirement) {
+  const SubmittingShell* shell = requirement.shell->get();
+  if (shell == nullptr) return success();
+  std::size_t bytes = shell->visible_cards.size();
+  for (const auto& [name, value] : shell->variables) {
+    if (name.empty() || name.find('=') != name.npos || (name + value).find('\0') != name.npos)
+      return invalid_requirement("invalid variable " + in_quotes(name));
+    bytes += name.size() + value.size();
+  }
+  if (bytes <= SubmittingShell::max_bytes) return success();
+  return invalid_requirement("PATH and the GPU settings of this shell exceed 32 KiB");
+}
+
 Status validate(const Requirement& requirement) {
+  if (Status shell = check_shell(requirement); !shell.ok()) return shell;
   if (Status carried = validate_carried(requirement); !carried.ok()) return carried;
   if (Status locked = validate_locked(requirement); !locked.ok()) return locked;
   if (Status exclusions = check_exclusions(requirement); !exclusions.ok()) return exclusions;

@@ -87,14 +87,6 @@ std::string service_variable(std::string_view name) {
   return variable;
 }
 
-bool is_same_user(const Submitter& one, const Submitter& other) {
-  if (!one.person->empty() && !other.person->empty()) return one.person == other.person;
-  if (!one.account->empty() && one.account == other.account && one.uid == other.uid) return true;
-  // A device that becomes a member keeps the jobs that it submitted before.
-  return one.client == other.client &&
-         (!one.client.empty() || (one.peer == other.peer && one.uid == other.uid));
-}
-
 std::uint16_t fixed_port_of(const JobDescription& job) {
   const std::optional<JobPort>& port = *job.spec.port;
   return port && port->is_fixed ? port->number : std::uint16_t{0};

@@ -11,6 +11,7 @@
 #include "core/place/peer_load.h"
 #include "gpl/core/explain.h"
 #include "gpl/core/text.h"
+#include "gpl/core/visible_cards.h"
 
 namespace gpl {
 namespace {
@@ -114,7 +115,18 @@ std::vector<DeviceCandidate> device_candidates(const Requirement& requirement, c
                                                AcceleratorKind kind,
                                                const PythonEnvironment* environment) {
   std::vector<DeviceCandidate> all;
+  const SubmittingShell* shell = requirement.shell->get();
+  std::optional<std::vector<Accelerator>> visible;
+  if (shell != nullptr && !shell->visible_cards.empty())
+    keep_visible_cards(shell->visible_cards, visible.emplace(peer.accelerators));
+  const auto is_visible = [&](const Accelerator& device, const Partition* slice) {
+    const auto card = std::ranges::find(*visible, device.id, &Accelerator::id);
+    return card != visible->end() &&
+           (slice == nullptr ||
+            std::ranges::count(card->partitions, slice->uuid, &Partition::uuid) > 0);
+  };
   const auto add = [&](const Accelerator& device, const Partition* slice) {
+    if (visible && !is_visible(device, slice)) return;
     DeviceCandidate candidate;
     candidate.device = &device;
     candidate.slice = slice;

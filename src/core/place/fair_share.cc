@@ -12,12 +12,6 @@
 
 namespace gpl {
 
-std::string_view person_of(const Submitter& submitter, const JobDescription& job) {
-  if (!submitter.person->empty()) return *submitter.person;
-  const std::string_view login = *job.submitted_by;
-  return login.substr(0, login.find('@'));
-}
-
 std::string_view person_of(const JobRecord& job) {
   if (job.service->has_value()) return *job.service_state().person;
   return person_of(job.submitter, *job.description);

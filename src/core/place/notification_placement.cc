@@ -3,6 +3,7 @@
 #include <tuple>
 
 #include "gpl/core/notification.h"
+#include "gpl/core/owner.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
 #include "gpl/core/upgrade.h"
@@ -83,7 +84,7 @@ std::vector<command::Place> place_notifications(const ClusterState& state, Insta
     if (!peer) continue;
     std::vector<const Submitter*>& owners = open.at(*peer);
     const auto running = std::ranges::count_if(
-        owners, [&](const Submitter* owner) { return is_same_user(*owner, job.submitter); });
+        owners, [&](const Submitter* owner) { return is_same_owner(*owner, job.submitter); });
     if (static_cast<std::size_t>(running) >= max_notifications_per_peer) continue;
     owners.push_back(&job.submitter);
     places.push_back({id, {{}, *peer, {}}, now});

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/state/state.h"
+#include "gpl/core/owner.h"
 #include "gpl/core/service.h"
 
 namespace gpl {
@@ -69,7 +70,7 @@ bool uses_service(const ClusterState& state, PeerId peer, JobId service) {
   return options != nullptr && runs_job(state, peer, [&](const JobRecord& job) {
            return std::ranges::any_of(*job.description->services, [&](const ServiceUse& use) {
              return use.name == target->description->spec.name &&
-                    is_same_user(use.owner, options->owner);
+                    is_same_owner(use.owner, options->owner);
            });
          });
 }

@@ -283,11 +283,13 @@ Status apply(State& state, const command::Submit& submit, Effect& effect) {
   }
   if (std::ranges::count(state.counters.withdrawn, submit.request) > 0)
     return Error{Code::invalid, "the submission was withdrawn by its submitter"};
+  if (*submit.lowest_id > command::Submit::max_lowest_id)
+    return Error{Code::invalid, "the job's number is too large"};
   Status fits = check_submit(state, submit.job);
   if (!fits.ok()) return fits;
 
   JobRecord job;
-  job.id = state.counters.next_job;
+  job.id = std::max(state.counters.next_job, *submit.lowest_id);
   job.request = submit.request;
   job.submitter = submit.submitter;
   job.description = std::make_shared<const JobDescription>(submit.job);
@@ -298,7 +300,7 @@ Status apply(State& state, const command::Submit& submit, Effect& effect) {
   if (Status resumed = inherit_checkpoints(state, job); !resumed.ok()) return resumed;
   if (state.counters.feature_level >= decltype(job.submitted_at_level)::added_in)
     job.submitted_at_level = state.counters.feature_level;
-  ++state.counters.next_job.value;
+  state.counters.next_job = JobId{job.id.value + 1};
   effect.applied.job = job.id;
   StateChange change(state, effect.applied, submit.at);
   if (is_service(submit.job)) job.service->emplace().person = person_of_service(state, submit);

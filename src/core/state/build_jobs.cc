@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "gpl/core/job_fields.h"
+#include "gpl/core/owner.h"
 #include "gpl/core/service.h"
 
 namespace gpl {
@@ -40,7 +41,7 @@ JobId find_shared_build(const State& state, const JobRecord& subject, PeerId pee
       return;
     if (is_build(*other.description) && !other.cancelled && locked != nullptr &&
         locked->key == (*subject.description->requirement.locked)->key &&
-        is_same_user(other.submitter, subject.submitter))
+        is_same_owner(other.submitter, subject.submitter))
       found = other.id;
   });
   return found;

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "gpl/core/command_line.h"
+#include "gpl/core/owner.h"
 #include "gpl/core/service.h"
 
 namespace gpl {
@@ -85,7 +86,7 @@ Status add_singleton_dependencies(const State& state, JobRecord& job) {
   std::set<JobId> namesakes;
   const auto consider = [&](JobId id) {
     const JobRecord& other = *state.jobs.find(id);
-    if (slurm_name(other) == slurm_name(job) && is_same_user(other.submitter, job.submitter))
+    if (slurm_name(other) == slurm_name(job) && is_same_owner(other.submitter, job.submitter))
       namesakes.insert(id);
   };
   for (const auto* queue : {&state.index.placeable, &state.index.off_the_queue})

@@ -11,6 +11,7 @@
 #include "core/place/data_search.h"
 #include "core/state/build_jobs.h"
 #include "core/state/outcome_text.h"
+#include "gpl/core/owner.h"
 #include "gpl/core/text.h"
 
 namespace gpl {
@@ -397,7 +398,7 @@ void ServiceChange::release_waiters(const std::string& name) {
 Status check_service_names(const State& state, const JobDescription& job) {
   const auto check_owner = [&](const std::string& name, const Submitter& owner) -> Status {
     for (const JobId id : active_ids(state, name))
-      if (!is_same_user(service_of(*state.jobs.find(id)->description)->owner, owner))
+      if (!is_same_owner(service_of(*state.jobs.find(id)->description)->owner, owner))
         return Error{Code::denied, "permission denied: service " + name + " (" + name_of_job(id) +
                                        ") belongs to another user"};
     return success();

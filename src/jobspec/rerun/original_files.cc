@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "gpl/client/callers_python.h"
+#include "gpl/client/private_queue.h"
 #include "gpl/client/provenance.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
@@ -127,6 +128,7 @@ Result<JobId> submit_with_original_files(client::Session& session, const JobRequ
   message.secrets = std::move(job.secrets);
   *message.replaced_paths = replaced;
   message.packages = job.packages;
+  message.shell = client::shell_for(session);
   const client::NotTaken progress(session, nullptr, voice);
   const Result<wire::Submitted> submitted = session.ask_for<wire::Submitted>(message);
   if (!submitted.ok()) return submitted.error();

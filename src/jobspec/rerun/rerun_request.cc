@@ -6,6 +6,7 @@
 
 #include "gpl/client/callers_python.h"
 #include "gpl/client/fetch_attachment.h"
+#include "gpl/client/private_queue.h"
 #include "gpl/core/job_fields.h"
 #include "gpl/jobspec/ignored_options.h"
 #include "gpl/jobspec/job_attachments.h"
@@ -139,10 +140,12 @@ Result<JobId> submit_unchanged(client::Session& session, const Rerun& rerun,
                                const client::Voice& voice) {
   const client::NotTaken not_taken(session, nullptr, voice);
   const Result<RequestId> id = client::draw_request_id();
-  const auto made = id.ok() ? session.ask_for<wire::Submitted>(wire::RerunJob{
-                                  id.value(), rerun.job.id, false, rerun.tasks, rerun.after,
-                                  client::enclosing_job(), rerun.resumes})
-                            : id.error();
+  if (!id.ok()) return id.error();
+  wire::RerunJob request{id.value(),   rerun.job.id, false,
+                         rerun.tasks,  rerun.after,  client::enclosing_job(),
+                         rerun.resumes};
+  request.shell = client::shell_for(session);
+  const auto made = session.ask_for<wire::Submitted>(request);
   if (!made.ok()) return made.error();
   return made.value().job;
 }

@@ -3,6 +3,7 @@
 #include <functional>
 #include <string>
 
+#include <optional>
 #include "gpl/peer/identity.h"
 #include "gpl/posix/loop.h"
 
@@ -19,6 +20,8 @@ struct LocalPeer {
   /// Logs an ordinary event.
   std::function<void(const std::string&)> tell = [](const std::string&) {};
   bool is_ephemeral = false;
+  /// Set only in a private queue: see PrivateQueueOptions.
+  std::function<std::optional<JobId>(JobId)> reserve_job_number = {};
 
   std::string attempts_folder() const { return state_folder + "/attempts"; }
 };

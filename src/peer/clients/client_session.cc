@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "gpl/auth/device_proof.h"
+#include "gpl/core/owner.h"
 #include "gpl/core/text.h"
 #include "gpl/core/unknown_queue.h"
 #include "gpl/core/upgrade.h"
@@ -12,6 +14,7 @@
 #include "gpl/wire/frame.h"
 #include "gpl/wire/hello.h"
 #include "peer/clients/jobs/admission.h"
+#include "peer/clients/members/device_history.h"
 
 namespace gpl::peer {
 namespace {
@@ -184,6 +187,7 @@ void ClientSession::take(std::string_view payload) {
     return connection_->close_after_writing();
   }
   if (hello != nullptr) return greet(number, *hello);
+  if (const auto* proof = std::get_if<wire::ProveDevice>(&body)) return identify_device(*proof);
   if (auto* data = std::get_if<wire::TunnelData>(&body)) {
     if (const auto work = works_.find(number); work != works_.end())
       work->second->tunnel_data(*data);
@@ -254,10 +258,12 @@ void ClientSession::greet(const OpenQuestion& question, const wire::Hello& hello
   if (const ClusterState* state = context_.replicated.known_state();
       state != nullptr && !caller_.is_peer)
     own.job_level = common_job_level(*state);
+  is_through_ssh_ = !caller_.remote && !hello.user->empty();
+  if (is_through_ssh_)
+    own.challenge = auth::bytes_of(challenge_.emplace(auth::draw_key_pair()).public_half);
   answer(question, std::move(own));
   if (!level) return connection_->close_after_writing();
   if (!came_from_here()) user_name_ = hello.user->substr(0, JobDescription::max_submitted_by_bytes);
-  is_through_ssh_ = !caller_.remote && !hello.user->empty();
   greeted_ = true;
   hello_deadline_.cancel();
   if (caller_.rights == Caller::Rights::joining) {
@@ -266,6 +272,26 @@ void ClientSession::greet(const OpenQuestion& question, const wire::Hello& hello
   }
   connection_->set_frame_limit(caller_.rights == Caller::Rights::looking ? observer_frame_bytes
                                                                          : wire::frame_limit_bytes);
+}
+
+/// A false proof leaves the caller with the jobs of its login.
+void ClientSession::identify_device(const wire::ProveDevice& message) {
+  const std::optional<auth::KeyPair> challenge = std::exchange(challenge_, std::nullopt);
+  if (!challenge || !auth::verify_device(*challenge, message.key, message.proof)) return;
+  caller_.submitter.device = auth::name_of(auth::key_of_bytes(message.key));
+  const ClusterState* state = context_.replicated.known_state();
+  if (state == nullptr) return;
+  DeviceHistory history = find_device_history(*state, *submitter().device);
+  // A quota that an administrator has set for this login still applies.
+  if (const std::string name = user_name();
+      history.person != name && state->accounts().account_of(name, {}).settings == QuotaSettings())
+    caller_.submitter.counted_as = history.person;
+  // The device may have lost those logins since, so they must not add any right.
+  if (has_every_right()) other_logins_ = std::move(history.logins);
+}
+
+bool ClientSession::owns(const JobRecord& job) const {
+  return is_own(job, submitter(), other_logins_);
 }
 
 const std::string& ClientSession::user_name() {

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include <set>
 #include "gpl/core/cluster_state.h"
 #include "gpl/net/connection.h"
 #include "gpl/posix/loop.h"
@@ -53,6 +54,9 @@ class ClientSession {
   const Caller& caller() const { return caller_; }
   const Submitter& submitter() const { return caller_.submitter; }
   bool has_every_right() const { return caller_.rights == Caller::Rights::all; }
+  /// The logins that an administrator's device has used through ssh.
+  const std::set<Submitter>& other_logins() const { return other_logins_; }
+  bool owns(const JobRecord& job) const;
   /// The name to record with this client's jobs; "" if a remote client reported none.
   const std::string& user_name();
   FeatureLevel level() const { return level_; }
@@ -116,6 +120,7 @@ class ClientSession {
   net::Connection::Told told();
   void take(std::string_view payload);
   void greet(const OpenQuestion& question, const wire::Hello& hello);
+  void identify_device(const wire::ProveDevice& message);
   OpenQuestion opened(std::uint32_t number, const wire::Question& body);
   bool is_about_another(const wire::Question& body);
   void end(std::uint32_t question);
@@ -132,6 +137,8 @@ class ClientSession {
   std::optional<net::Connection> connection_;
   bool greeted_ = false;
   bool is_through_ssh_ = false;
+  std::optional<auth::KeyPair> challenge_;
+  std::set<Submitter> other_logins_;
   FeatureLevel level_ = first_feature_level;  ///< agreed with the client; replies are reduced to it
   bool hello_is_due_ = false;                 ///< by a deadline
   posix::Timer hello_deadline_;

@@ -22,8 +22,7 @@ TreeIntake& ClientTrees::intake() {
 bool ClientTrees::has_access(const ContentId& tree) {
   if (session_.has_every_right() || kept_.contains(tree) || of_own_jobs_.contains(tree))
     return true;
-  if (!context_.trees.is_input_of(
-          tree, [&](const JobRecord& job) { return is_own(job, session_.submitter()); }))
+  if (!context_.trees.is_input_of(tree, [&](const JobRecord& job) { return session_.owns(job); }))
     return false;
   of_own_jobs_.insert(tree);
   return true;

@@ -147,8 +147,11 @@ void Reception::begin_session(Caller caller, const std::function<Status(ClientSe
   const bool is_client = !caller.is_peer && caller.rights != Caller::Rights::none;
   if (is_client) context_.replicated.note_client();
   const std::uint64_t number = context_.pins.next_client();
-  auto session = std::make_unique<ClientSession>(context_, number, std::move(caller),
-                                                 [this, number] { sessions_.erase(number); });
+  auto session =
+      std::make_unique<ClientSession>(context_, number, std::move(caller), [this, number] {
+        last_close_ = context_.local.loop.now();
+        sessions_.erase(number);
+      });
   if (Status adopted = adopt(*session); !adopted.ok())
     return context_.local.note(adopted.error().message);
   const bool waits = is_client && answers() && context_.replicated.consensus().is_catching_up();

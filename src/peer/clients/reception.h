@@ -26,6 +26,9 @@ class Reception {
   /// Listens on peer.sock in the state directory. The system worker also listens on
   /// probe::system_socket, to which the members of its group can connect.
   Status listen();
+  void stop_listening() { listeners_.clear(); }
+  /// When a client was last connected.
+  Moment last_use() const { return sessions_.empty() ? last_close_ : context_.local.loop.now(); }
 
  private:
   /// The handshake has proved the role.
@@ -47,6 +50,7 @@ class Reception {
       waiting_;  ///< sessions that are paused until a lazy peer has caught up
   std::vector<net::Listener> listeners_;
   std::optional<LocalUsers> local_users_;  ///< only the system worker needs its threads
+  Moment last_close_;
   Ticket ticket_;
 };
 

@@ -176,6 +176,7 @@ void RequestRouter::dispatch(ClientSession& session, const OpenQuestion& questio
           [](const wire::Hello&) {},
           [](const wire::TunnelData&) {},
           [](const wire::Taken&) {},
+          [](const wire::ProveDevice&) {},
           [](const wire::SignalExec&) {},
           [&](wire::AskChunks& asked) { session.trees.ask(question, asked); },
           [&](wire::PutChunks& asked) { session.trees.put(asked); },

@@ -127,7 +127,7 @@ void open_tunnel(const TunnelContext& context, ClientSession& session, const Ope
   if (session.open_tunnels >= net::max_tunnels) return postpone("too many connections");
   const bool is_to_actor = asked.port == 0 && has_caller_socket(job.description->spec);
   // A peer that relays the request has checked its own client.
-  if (is_to_actor && !session.caller().is_peer && !is_own(job, session.submitter()))
+  if (is_to_actor && !session.caller().is_peer && !session.owns(job))
     return session.refuse(question, {Code::denied, "permission denied: " + name_of_job(job.id) +
                                                        " is another user's actor"});
   if (asked.port == 0 && !is_to_actor && !*job.description->spec.port)

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "gpl/artifact/chunk.h"
+#include "gpl/core/owner.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/fd.h"
 
@@ -14,9 +15,7 @@ namespace gpl::peer {
 namespace {
 
 std::string entry_for(const Submitter& uploader, const ContentId& tree) {
-  const std::string owner = uploader.client + " " + hex(uploader.peer.value) + " " +
-                            std::to_string(uploader.uid) + " " + *uploader.person;
-  return std::string(artifact::digest_of(owner + " " + tree).bytes());
+  return std::string(artifact::digest_of(owner_of(uploader) + " " + tree).bytes());
 }
 
 /// The first two bytes select one of 65,536 slots.

@@ -63,7 +63,7 @@ class _Submission:
         what = "the class" if is_actor and "generator" not in extra else "the function"
         self.records = records or [_pickling.dumps(function, what),
                                    *self.writer.records(arguments)]
-        self.link = link or _link.link_for(options, is_actor)
+        self.link = link or _link.link_for(options, is_actor, is_detached)
         if _annotations.required_feature:
             extra = {"requires": _annotations.required_feature, **extra}
         if "requires" in extra:

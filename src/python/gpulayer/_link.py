@@ -111,6 +111,7 @@ class Link:
         self.has_cluster, formats = greeted.result()
         self.packs, self.streams = formats["packed"], formats.get("streamed", False)
         self.level = formats.get("level", 0)  # the feature level of the binary, the cluster and every keeper
+        self.queue_options = formats.get("queue_options")  # None unless a private queue could take the work
         self.cluster = _cluster_of(words, variables)
         self.variables, self.takes_variables = variables, formats.get("variables", False)
         threading.Thread(target=self._speak, name="gpulayer", daemon=True).start()
@@ -267,11 +268,20 @@ def open_link_for(options):
     return link if link and link.lives else None
 
 
-def link_for(options, is_actor=False):
-    key = _key_for(options)
+def _needs_queue(link: Link, options: Mapping[str, Any], is_detached: bool) -> bool:
+    if link.queue_options is None:
+        return False
+    return is_detached or any(options.get(name.replace("-", "_")) for name in link.queue_options)
+
+
+def link_for(options, is_actor=False, is_detached=False):
+    key, private = _key_for(options), _key_for({**options, "peers": "private://"})
     with _lock:
         if key in _links and _links[key].lives:
             return _links[key]
+        queue_link = None if options.get("peers") else _links.get(private)
+        if queue_link and queue_link.lives and _needs_queue(queue_link, options, is_detached):
+            return queue_link
         # Without a queue, as many at a time as there are processors.
         _lone[:] = [link for link in _lone if link.lives]
         if not is_actor and len(_lone) >= max(os.cpu_count() or 1, 2):
@@ -279,6 +289,13 @@ def link_for(options, is_actor=False):
         if not options.get("local"):
             _ssh.log_in(options.get("peers"))
         link = Link(key[1], _binary.shared_variables())
+        if _needs_queue(link, options, is_detached):
+            local = link
+            try:
+                link, key = Link(private[1], _binary.shared_variables()), private
+            finally:
+                local.abandon()
+            link.queue_options = local.queue_options
         if link.has_cluster:
             _links[key] = link
         elif is_actor:

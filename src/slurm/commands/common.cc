@@ -38,17 +38,14 @@ std::string login_name() {
   return submitter != nullptr && enclosing_slurm_job() ? submitter : probe::current_user().name;
 }
 
-Result<std::unique_ptr<client::Session>> connect_to_cluster() {
+Result<std::unique_ptr<client::Session>> connect_to_cluster(client::QueueUse queue) {
   if (std::getenv(slurm::real_slurm_variable) != nullptr)
     return Error{Code::unsupported, "this command is a link to gpl, and a pool needs a real Slurm"};
-  // A job has its submitter's variables, which need not lead to the cluster from this machine.
-  for (const auto& [of_worker, name] : {std::pair("GPL_XDG_CONFIG_HOME", "XDG_CONFIG_HOME"),
-                                        std::pair("GPL_XDG_STATE_HOME", "XDG_STATE_HOME")})
-    if (const char* directory = std::getenv(of_worker)) ::setenv(name, directory, 1);
+  config::use_worker_directories();
   static const client::Voice quiet(true);
   cli::ParsedOptions options;
   options.values["no-default"] = {"all"};
-  return cli::open_session(options, quiet);
+  return cli::open_session(options, quiet, queue);
 }
 
 }  // namespace gpl::slurm_commands

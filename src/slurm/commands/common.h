@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "gpl/client/cluster.h"
 #include "gpl/client/session.h"
 #include "gpl/core/result.h"
 
@@ -27,6 +28,7 @@ std::string login_name();
 
 /// Connects to the cluster of $GPL_PEERS or the user's default cluster. Prints no notices, and
 /// ignores project files, so a job ID means the same in every directory.
-Result<std::unique_ptr<client::Session>> connect_to_cluster();
+Result<std::unique_ptr<client::Session>> connect_to_cluster(
+    client::QueueUse queue = client::QueueUse::if_present);
 
 }  // namespace gpl::slurm_commands

@@ -5,6 +5,7 @@
 
 #include "gpl/core/fair_share.h"
 #include "gpl/core/links.h"
+#include "gpl/core/owner.h"
 #include "gpl/core/scheduler.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
@@ -125,10 +126,14 @@ bool are_tasks_of(const JobRecord& job, TaskRange tasks) {
          !tasks_among(job.description->shape, tasks).empty();
 }
 
-bool is_own(const JobRecord& job, const Submitter& asker) {
+bool is_own(const JobRecord& job, const Submitter& asker, const std::set<Submitter>& other_logins) {
   // A service stays with its owner when an administrator updates it.
   const ServiceOptions* service = service_of(*job.description);
-  return is_same_user(asker, job.submitter) || (service && is_same_user(asker, service->owner));
+  const auto is_owner = [&](const Submitter& each) {
+    return is_same_owner(each, job.submitter) || (service && is_same_owner(each, service->owner));
+  };
+  return is_owner(asker) ||
+         (device_of(job.submitter).empty() && std::ranges::any_of(other_logins, is_owner));
 }
 
 }  // namespace gpl::peer

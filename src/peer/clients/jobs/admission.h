@@ -39,8 +39,10 @@ wire::Refused disk_full_refusal(const Identity& self, const Error& shortage);
 /// Whether the job has all of these tasks.
 bool are_tasks_of(const JobRecord& job, TaskRange tasks);
 
-/// Whether these submitter's jobs are the asker's own.
-bool is_own(const JobRecord& job, const Submitter& asker);
+/// Whether the job is the asker's. So are the jobs of `other_logins` that were submitted on the
+/// host itself, or without a device key.
+bool is_own(const JobRecord& job, const Submitter& asker,
+            const std::set<Submitter>& other_logins = {});
 
 /// What was proposed may be in the log all the same, and be done later: that is no refusal.
 inline wire::Answer not_applied(const Error& error) {

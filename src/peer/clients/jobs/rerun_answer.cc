@@ -17,7 +17,7 @@ class RerunAnswer : public AnsweringWith<RerunContext> {
       : AnsweringWith(session, std::move(question), context),
         asked_{asked.request, {}, {}, false, asked.again},
         rerun_(asked),
-        is_own_(is_own(earlier, session.submitter())),
+        is_own_(session.owns(earlier)),
         has_tree_(earlier.submitter.peer) {}
 
   void begin() override {
@@ -42,6 +42,7 @@ class RerunAnswer : public AnsweringWith<RerunContext> {
         return refuse(
             Error{Code::unsupported, "changing this job needs gpl 0.4.0. Upgrade this client"});
       if (*rerun_.description) job = **rerun_.description;
+      job.requirement.shell = rerun_.shell;
       if (!*job.spec.layout) job.spec.layout = found.begin()->second.spec.layout;
       if (const Status permitted = check_kind(kind_of(job).with({JobTrait::rerun}));
           !permitted.ok())

@@ -13,7 +13,7 @@ namespace {
 bool require_own_service(ClientSession& session, const OpenQuestion& question,
                          const ClusterState& state, const JobDescription& job) {
   const std::vector<const JobRecord*> versions = active_versions(state, job.spec.name);
-  if (versions.empty() || is_own(*versions.back(), session.submitter())) return true;
+  if (versions.empty() || session.owns(*versions.back())) return true;
   session.refuse(
       question,
       Error{Code::denied, "service " + job.spec.name + " (" + name_of_job(versions.back()->id) +

@@ -7,6 +7,7 @@
 #include "gpl/artifact/checkpoint_paths.h"
 #include "gpl/core/copies.h"
 #include "gpl/core/job_reach.h"
+#include "gpl/core/owner.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
 #include "gpl/core/upgrade.h"
@@ -151,8 +152,7 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
         if (session().job_for(question(), layer.job, true) == nullptr) return false;
       std::erase_if(*input.omitted_layers, [&](const InputLayer& layer) {
         const JobRecord* job = state.find_job(layer.job);
-        return job == nullptr ||
-               (!session().has_every_right() && !is_own(*job, session().submitter()));
+        return job == nullptr || (!session().has_every_right() && !session().owns(*job));
       });
       const JobRecord* producer = state.find_job(input.job);
       if (producer != nullptr && session().job_for(question(), input.job, true) == nullptr)
@@ -222,13 +222,34 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
     return nullptr;
   }
 
+  /// A job that submits another connects as its worker's account, from a shell that gpl has made.
+  void inherit_from_caller(const ClusterState& state, Submitter& owner) {
+    const JobRecord* parent = state.find_job(*asked_.job.parent);
+    if (parent == nullptr || !session().came_from_here() || session().crosses_network() ||
+        (!session().has_every_right() && !session().owns(*parent)) ||
+        std::ranges::none_of(state.placed_of(parent->id), [&](AttemptId id) {
+          return state.find_placed(id)->peer == context().local.identity.peer;
+        }))
+      return;
+    if (const Boxed<SubmittingShell>& shell = *parent->description->requirement.shell;
+        shell && *asked_.job.requirement.shell) {
+      SubmittingShell own = **asked_.job.requirement.shell;
+      own.visible_cards = shell->visible_cards;
+      *asked_.job.requirement.shell = std::move(own);
+    }
+    if (parent->submitter.device->empty()) return;
+    owner.device = parent->submitter.device;
+    if (const std::string_view person = person_of(*parent); person != person_of(owner, asked_.job))
+      owner.counted_as = std::string(person);
+  }
+
   /// The tree is pinned until the job's own pin has been asked for, and after.
   void admit_job() {
     const ClusterState* state = session().state_for(question());
     if (state == nullptr) return;
     if (const auto& error = session().caller().submit_error) return refuse(*error);
     const JobRecord* parent = owning_parent(*state);
-    const Submitter& owner = parent != nullptr ? parent->submitter : session().submitter();
+    Submitter owner = parent != nullptr ? parent->submitter : session().submitter();
     if (parent != nullptr && !has_access(owner, state->roster(), posix::wall_clock()))
       return refuse(
           Error{Code::denied, "the owner of this job no longer has access to the cluster"});
@@ -238,6 +259,7 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
     if (asked_.job.spec.calls && !may_call_from(*state, *asked_.job.parent))
       asked_.job.parent = JobId{};
     asked_.job.caller_site = caller_site();
+    if (parent == nullptr) inherit_from_caller(*state, owner);
     if (!set_service_owners(session(), question(), *state, asked_.job)) return;
     auto admitted =
         admit(*state, asked_, owner, all_have_reported(context().replicated.consensus()),
@@ -247,6 +269,11 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
     if (!context().log_keys.seal(*state, std::get<command::Submit>(admitted).job.spec))
       return answer(wire::Again{"the cluster is replacing the key that encrypts job variables"});
     Command command = std::move(std::get<command::Submit>(admitted));
+    if (const auto& reserve = context().local.reserve_job_number) {
+      const std::optional<JobId> lowest = reserve(state->next_job());
+      if (!lowest) return answer(wire::Again{});
+      if (*lowest > state->next_job()) std::get<command::Submit>(command).lowest_id = *lowest;
+    }
     if (lacks_package_list(*state)) std::get<command::Submit>(command).packages = asked_.packages;
     // In the log it is one of a list: a byte more.
     if (wire::encode(command).size() >= raft::entry_limit_bytes) {

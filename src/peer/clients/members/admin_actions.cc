@@ -31,8 +31,7 @@ std::optional<AuditEvent> event_for(const SessionContext& context, ClientSession
   };
   const auto on_job = [&](const char* action, JobId id) -> Event {
     const JobRecord* job = context.replicated.known_job(id);
-    if (job == nullptr || job->submitter.person->empty() || is_own(*job, session.submitter()))
-      return std::nullopt;
+    if (job == nullptr || job->submitter.person->empty() || session.owns(*job)) return std::nullopt;
     return AuditEvent{AuditEvent::Kind::job,
                       0,
                       {},

@@ -30,7 +30,7 @@ constexpr bool is_one_of = (std::is_same_v<T, Types> || ...);
 template <class T>
 unsigned audience_of(const T& request) {
   using namespace wire;
-  if constexpr (is_one_of<T, Hello, Taken, SignalExec, TunnelData>)
+  if constexpr (is_one_of<T, Hello, ProveDevice, Taken, SignalExec, TunnelData>)
     return ~0U;  // they only continue a request
   else if constexpr (is_one_of<T, ListJobs, AskQueue, AskCluster, AskExplanation, AskMembers,
                                AskTrustedMachines, AskUsage, AskPools, AskStatistics>)

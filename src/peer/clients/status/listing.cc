@@ -465,8 +465,8 @@ void tell_positions(const ClusterState& state, std::vector<wire::JobSummary>& jo
 }
 
 Selection::Selection(const ClusterState& state, std::vector<wire::JobQuery> queries,
-                     Submitter asker)
-    : left_(std::move(queries)), asker_(std::move(asker)) {
+                     Submitter asker, std::set<Submitter> other_logins)
+    : left_(std::move(queries)), asker_(std::move(asker)), other_logins_(std::move(other_logins)) {
   for (wire::JobQuery& query : left_)
     if (query.which == wire::JobQuery::Which::range)
       query.everyone = true;
@@ -494,7 +494,7 @@ bool Selection::step(const ClusterState& state) {
     const bool is_full = filter_.limit != 0 && found_.size() == filter_.limit;
     const bool is_over =
         job == nullptr || job->id < query.first || (is_full && job->id < *found_.begin());
-    const bool is_meant = !is_over && (query.everyone || is_own(*job, asker_)) &&
+    const bool is_meant = !is_over && (query.everyone || is_own(*job, asker_, other_logins_)) &&
                           !(query.which == Which::active && job->has_ended()) &&
                           !(query.which == Which::last &&
                             (is_notification(*job->description) || is_build(*job->description))) &&

@@ -50,7 +50,8 @@ void tell_positions(const ClusterState& state, std::vector<wire::JobSummary>& jo
 /// these ids, of anyone; the others the asker's own unless `everyone`.
 class Selection {
  public:
-  Selection(const ClusterState& state, std::vector<wire::JobQuery> queries, Submitter asker);
+  Selection(const ClusterState& state, std::vector<wire::JobQuery> queries, Submitter asker,
+            std::set<Submitter> other_logins = {});
   /// Call it before the first step.
   void narrow(wire::JobFilter filter, UserOf user_of);
   /// Looks at `jobs_a_step` jobs at most. Whether there is more to do.
@@ -62,6 +63,7 @@ class Selection {
  private:
   std::vector<wire::JobQuery> left_;  ///< each with the ids that it has yet to look at
   Submitter asker_;
+  std::set<Submitter> other_logins_;
   wire::JobFilter filter_;
   UserOf user_of_;
   std::set<JobId> found_;

@@ -70,8 +70,8 @@ class QueueAnswer : public AnsweringWith<StatusContext> {
       const JobRecord& job = *state.find_job(entry.id);
       entry.user = without_host(user_of(job));
       entry.is_own =
-          is_own(job, caller) && (!shares_key || entry.user == without_host(session().user_name()));
-      if (!session().has_every_right() && !is_own(job, caller)) hide_start_errors(entry);
+          session().owns(job) && (!shares_key || entry.user == without_host(session().user_name()));
+      if (!session().has_every_right() && !session().owns(job)) hide_start_errors(entry);
       if (!request_.details) continue;
       if (job.is_abridged) {
         abridged_jobs.push_back(job.id);
@@ -108,7 +108,7 @@ class QueueAnswer : public AnsweringWith<StatusContext> {
     details.memory_bytes = description.requirement.memory_bytes.value_or(0);
     details.gpus = static_cast<std::uint32_t>(description.requirement.gpus);
     details.command = shortened(description.spec.command);
-    if (session().has_every_right() || is_own(job, session().submitter())) {
+    if (session().has_every_right() || session().owns(job)) {
       details.directory = description.spec.folder;
       details.batch = *description.spec.batch;
     } else if (const BatchScript* batch = description.spec.batch->get()) {

@@ -274,7 +274,7 @@ class ListAnswer : public NotesAnswer {
  private:
   /// Variables and folders of somebody else's are nobody's business.
   bool is_told_in_detail(const JobRecord& job) const {
-    return details_ && (session().has_every_right() || is_own(job, session().submitter()));
+    return details_ && (session().has_every_right() || session().owns(job));
   }
 
   /// Jobs that are forgotten meanwhile are left out.
@@ -295,7 +295,7 @@ class ListAnswer : public NotesAnswer {
         list.jobs.back().description.reset();
       tell_foreseen(context(), state, *job, list.jobs.back());
       wire::JobSummary& summary = list.jobs.back();
-      summary.is_own = is_own(*job, session().submitter());
+      summary.is_own = session().owns(*job);
       summary.is_call = job->description->spec.calls.has_value();
       if (summary.is_own || session().has_every_right())
         summary.folder = job->description->spec.folder;
@@ -423,7 +423,8 @@ void list_jobs(const StatusContext& context, ClientSession& session, const OpenQ
   if (!std::ranges::all_of(asked.queries, names_known_jobs) &&
       session.complete_state_for(question) == nullptr)
     return;
-  Selection selection(*state, std::move(asked.queries), session.submitter());
+  Selection selection(*state, std::move(asked.queries), session.submitter(),
+                      session.other_logins());
   if (const wire::JobFilter* filter = asked.filter->get()) {
     if (std::max(filter->text.size(), filter->user.size()) > wire::JobFilter::max_text_bytes)
       return session.refuse(

@@ -7,6 +7,7 @@
 #include <thread>
 #include <utility>
 
+#include "gpl/net/ssh_link.h"
 #include "peer/cluster/links/address_book.h"
 
 namespace gpl::peer {
@@ -73,7 +74,7 @@ FirstDialer::FirstDialer(posix::Loop& loop, std::vector<net::PeerAddress> addres
       timeout_(timeout) {
   assert(!addresses_.empty());
   const std::string& host = addresses_.front().host;
-  if (reach_of(host) != AddressReach::nowhere) {
+  if (reach_of(host) != AddressReach::nowhere || net::is_ssh_link(addresses_.front())) {
     dial_next();
   } else {
     lookup_ = std::make_unique<NameLookup>(loop_, host, [this](auto hosts) {

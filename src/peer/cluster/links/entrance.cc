@@ -80,9 +80,14 @@ Status Entrance::open() {
 }
 
 std::vector<std::string> Entrance::addresses(const std::string& routed_host) const {
-  if (reach_of(address().host) != AddressReach::nowhere) return {net::to_text(address())};
-  const std::string best = routed_host.empty() ? own_address() : routed_host;
-  std::vector<std::string> all{net::to_text({best.empty() ? "localhost" : best, address().port})};
+  std::vector<std::string> all;
+  if (const auto& mapped = mesh_.options.public_address) all.push_back(net::to_text(*mapped));
+  const bool is_bound = reach_of(address().host) != AddressReach::nowhere;
+  const std::string best = is_bound              ? address().host
+                           : routed_host.empty() ? own_address()
+                                                 : routed_host;
+  all.push_back(net::to_text({best.empty() ? "localhost" : best, address().port}));
+  if (is_bound) return all;
   for (const std::string& host : interface_addresses())
     if (reach_of(host) == AddressReach::wide && host != best)
       all.push_back(net::to_text({host, address().port}));

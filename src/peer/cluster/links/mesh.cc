@@ -177,10 +177,13 @@ void Mesh::set_hubs(std::optional<std::set<PeerId>> hubs) {
 const MeshOptions& Mesh::options() const { return state_->options; }
 std::uint16_t Mesh::port() const { return state_->table.port(); }
 
-std::string Mesh::shown_address() const { return all_addresses().front(); }
+std::string Mesh::shown_address() const {
+  return all_addresses().at(state_->options.public_address ? 1 : 0);
+}
 std::vector<std::string> Mesh::all_addresses() const { return state_->own_addresses(); }
 
 std::vector<std::string> Mesh::State::own_addresses() {
+  if (!options.listens) return {""};
   for (const auto& [peer, link] : linked)
     if (const std::string& host = link->local.host; reach_of(host) == AddressReach::wide)
       return entrance.addresses(host);
@@ -250,7 +253,7 @@ Mesh::State::State(posix::Loop& on, MeshOptions given, Told teller, std::uint64_
       }) {}
 
 Status Mesh::State::start() {
-  if (!options.looks_for_cluster()) {
+  if (!options.looks_for_cluster() && options.listens) {
     if (Status loaded = book.load(); !loaded.ok()) note(loaded.error().message);
     if (Status opened = entrance.open(); !opened.ok()) return opened;
     table.set_port(entrance.address().port);

@@ -48,6 +48,8 @@ struct MeshOptions {
   Roster roster = {};       ///< at the start
   bool is_ephemeral = false;
   bool never_votes = false;
+  bool listens = true;
+  std::optional<net::PeerAddress> public_address = {};  ///< a port that is mapped to this peer's
 
   /// It has no cluster yet, and looks for one.
   bool looks_for_cluster() const { return identity.cluster == 0; }

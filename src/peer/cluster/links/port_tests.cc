@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include "gpl/net/ssh_link.h"
 
 namespace gpl::peer {
 namespace {
@@ -16,6 +17,10 @@ constexpr std::ptrdiff_t max_port_tests = 64;  // at a time
 void PortTests::link_up(const MeshLink& link) {
   Tests& tests = peers_[link.hello->peer];
   if (link.is_relayed()) return;
+  if (net::is_ssh_link(link.address)) {
+    tests.reaches_this_peer = false;  // This keeps the nodes of a job from using the pair.
+    return;
+  }
   const bool is_tested = link.supports_relays() && !link.is_ephemeral &&
                          !mesh_.options.is_ephemeral && link.remote.host != link.local.host &&
                          reach_of(link.remote.host) != AddressReach::loopback;

@@ -5,6 +5,7 @@
 
 #include "gpl/config/job_environment.h"
 #include "gpl/core/text.h"
+#include "gpl/core/visible_cards.h"
 #include "gpl/posix/clock.h"
 
 namespace gpl::peer {
@@ -59,7 +60,7 @@ void LiveCards::start() {
 }
 
 void LiveCards::keep_offered(std::vector<Accelerator>& cards) const {
-  config::keep_visible_cards(deps_.visible_cards, cards);
+  keep_visible_cards(deps_.visible_cards, cards);
   keep_lent_cards(deps_.lending, cards);
 }
 

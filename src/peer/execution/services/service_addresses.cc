@@ -8,6 +8,7 @@
 #include "gpl/attempt/job_port.h"
 #include "gpl/config/folders.h"
 #include "gpl/config/job_accounts.h"
+#include "gpl/core/owner.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
@@ -139,7 +140,7 @@ void ServiceAddresses::update_routes() {
   for (auto& [key, forward] : forwards_) {
     std::vector<const JobRecord*> versions = active_versions(*state, forward.service.name);
     if (!versions.empty() &&
-        !is_same_user(service_of(*versions.back()->description)->owner, forward.service.owner))
+        !is_same_owner(service_of(*versions.back()->description)->owner, forward.service.owner))
       versions.clear();
     forward.forwarder->set_routes(routes_to(*state, versions));
   }

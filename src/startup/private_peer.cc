@@ -1,0 +1,213 @@
+#include "gpl/startup/private_peer.h"
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdlib>
+
+#include "gpl/cli/output.h"
+#include "gpl/cli/session.h"
+#include "gpl/client/private_queue.h"
+#include "gpl/client/run_folders.h"
+#include "gpl/config/job_environment.h"
+#include "gpl/config/key_file.h"
+#include "gpl/config/membership_file.h"
+#include "gpl/config/private_queue.h"
+#include "gpl/core/text.h"
+#include "gpl/posix/clock.h"
+#include "gpl/posix/error.h"
+#include "gpl/posix/file.h"
+#include "gpl/posix/file_system.h"
+#include "startup/worker_loop.h"
+#include "startup/worker_process.h"
+
+namespace gpl::startup {
+namespace {
+
+constexpr Duration private_peer_timeout = seconds(30);
+
+/// Takes the lock on a file of the state directory within `private_peer_timeout`.
+Result<posix::Fd> await_lock(const std::string& path) {
+  posix::Fd file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
+  if (!file.valid()) return posix::io_error("cannot open " + path);
+  const Instant deadline = posix::awake_clock() + private_peer_timeout;
+  while (::flock(file.get(), LOCK_EX | LOCK_NB) != 0) {
+    if (errno != EWOULDBLOCK) return posix::io_error("cannot lock " + path);
+    if (posix::awake_clock() > deadline)
+      return Error{Code::busy, "another process has held " + path + " for " +
+                                   format_short(private_peer_timeout)};
+    ::usleep(5'000);
+  }
+  return file;
+}
+
+/// Held by whoever starts, converts or moves the queue.
+Result<posix::Fd> lock_queue(const std::string& state) { return await_lock(state + "/queue.lock"); }
+
+/// Waits until a peer that is starting listens, or one that is exiting is gone. Returns the process
+/// of the former, or 0.
+Result<pid_t> settled_peer(const std::string& directory) {
+  const Instant deadline = posix::awake_clock() + private_peer_timeout;
+  while (posix::awake_clock() < deadline) {
+    if (const pid_t pid = listening_peer(directory); pid > 0) return pid;
+    if (::access((directory + "/peer").c_str(), F_OK) != 0 ||
+        peer::Peer::await_end(directory, milliseconds(10)))
+      return 0;
+  }
+  return Error{Code::busy, "its previous peer has not exited. See " + directory + "/peer.log"};
+}
+
+Status stop_private_peer(const std::string& state) {
+  const Result<pid_t> pid = settled_peer(state);
+  if (!pid.ok()) return pid.error();
+  return pid.value() > 0 ? stop_process(pid.value(), state) : success();
+}
+
+Result<auth::Key> read_private_key(const std::string& directory) {
+  const std::string path = config::private_mark_path(directory);
+  const Result<std::string> line = posix::read_file_at(AT_FDCWD, path, 1024);
+  if (!line.ok()) return line.error();
+  Result<auth::Key> key = auth::Key::parse(line.value());
+  return key.ok() ? key : Error{Code::io, path + " is damaged"};
+}
+
+Status mark_as_private(const std::string& state) {
+  if (Status made = posix::make_folders(state + "/peer", 0700); !made.ok()) return made;
+  const Result<posix::Fd> directory = posix::open_folder(state + "/peer");
+  if (!directory.ok()) return directory.error();
+  return posix::replace_file_at(directory.value().get(), "private", auth::Key::draw().text(),
+                                posix::Durability::synced);
+}
+
+/// Each job brings these from its own shell, so those of the first one must not reach the others.
+void forget_shell(const config::Configuration& configuration) {
+  for (const EnvironmentVariable& each : config::worker_variables(configuration, false))
+    if (each.name != "LD_LIBRARY_PATH" && each.name != "PATH" && each.name != "HOME" &&
+        !each.name.starts_with("XDG_"))
+      ::unsetenv(each.name.c_str());
+  for (const char* name :
+       {"LANG", "VIRTUAL_ENV", "CONDA_PREFIX", "CUDA_VISIBLE_DEVICES", "GPL_PEERS"})
+    ::unsetenv(name);
+}
+
+Result<Service> make_private_service(const std::string& state, const std::string& directory) {
+  Result<Service> made = make_service({}, true);
+  if (!made.ok()) return made;
+  Result<auth::Key> key = read_private_key(directory);
+  if (!key.ok()) return std::move(key).error();
+  Result<client::RunFolders> runs = client::RunFolders::open(state);
+  if (!runs.ok()) return std::move(runs).error();
+  Service& service = made.value();
+  peer::PeerOptions& options = service.options;
+  forget_shell(options.configuration);
+  service.detached = true;
+  service.log_path = directory + "/peer.log";
+  service.folders.state = options.state_folder = directory;
+  options.key = std::move(key).value();
+  options.mdns = false;
+  options.seeds.clear();
+  options.visible_cards.clear();
+  options.private_queue = {options.configuration.queue_idle_time,
+                           [runs = std::make_shared<client::RunFolders>(std::move(runs).value())](
+                               JobId next) { return runs->reserve_for_queue(next); }};
+  return made;
+}
+
+/// Requires that the peer has exited.
+Status move_queue(const std::string& state) {
+  // The keeper ends its warm interpreters first.
+  if (const Result<posix::Fd> gone = await_lock(state + "/keeper.lock"); !gone.ok())
+    return gone.error();
+  return peer::Peer::move_data(state, config::moved_queue_directory(state));
+}
+
+Result<int> start_under_lock(const config::Folders& folders, bool may_create) {
+  const std::string& state = folders.state;
+  if (Status usable = config::use_state_folder(state); !usable.ok()) return usable.error();
+  Result<posix::Fd> lock = lock_queue(state);
+  if (!lock.ok()) return lock.error();
+  const std::optional<std::string> found = config::find_private_queue(state);
+  // A worker that is starting creates its key first.
+  if (!found && (!may_create || config::has_cluster_peer(state) ||
+                 ::access(config::key_file_path(folders.configuration).c_str(), F_OK) == 0))
+    return 0;
+  const std::string directory = found.value_or(state);
+  if (!config::is_private_queue(directory))
+    if (Status ready = found ? move_queue(state) : mark_as_private(state); !ready.ok())
+      return ready.error();
+  const Result<pid_t> running = settled_peer(directory);
+  if (!running.ok()) return running.error();
+  if (running.value() > 0) return 0;
+  const Result<Service> service = make_private_service(state, directory);
+  if (!service.ok()) return service.error();
+  bool is_peer = false;
+  const int exit_code = detach(service.value().log_path, [&](Announcement& announcement) {
+    is_peer = true;
+    lock.value().reset();
+    return serve_once(service.value(), announcement).value_or(0);
+  });
+  return is_peer || exit_code != 0 ? exit_code : cli::print("started\n");
+}
+
+Status check_queue_is_idle(const config::Folders& folders) {
+  const client::Voice quiet(true);
+  const auto session = client::open_private_queue(folders, false, quiet);
+  if (!session.ok()) return session.error();
+  if (session.value() == nullptr) return success();
+  const auto status = session.value()->ask_for<wire::ClusterStatus>(wire::AskCluster{});
+  if (!status.ok()) return status.error();
+  const std::uint64_t count = status.value().active.size() + status.value().more_active;
+  if (count == 0) return success();
+  return Error{Code::busy, "the private queue on this machine has " +
+                               counted(count, "unfinished job") + ". Run 'gpl wait all --peers " +
+                               config::private_queue_url +
+                               "' or cancel there, and repeat this command"};
+}
+
+}  // namespace
+
+int start_private_peer(bool may_create) {
+  const Result<config::Folders> folders = config::user_folders();
+  const Result<int> exit_code =
+      folders.ok() ? start_under_lock(folders.value(), may_create) : folders.error();
+  return exit_code.ok() ? exit_code.value() : cli::complain_of(exit_code.error(), exit_no_service);
+}
+
+Status release_private_queue(const config::Folders& folders, bool joins) {
+  const std::string& state = folders.state;
+  if (!config::is_private_queue(state)) return success();
+  const Result<auth::Key> own = read_private_key(state);
+  if (!own.ok()) return own.error();
+  const Result<std::optional<auth::Key>> shared = config::read_key(folders.configuration);
+  if (!shared.ok()) return shared.error();
+  // The key is the queue's own if an earlier conversion was interrupted.
+  const bool moves = joins || shared.value().value_or(own.value()) != own.value() ||
+                     ::access(config::membership_path(state).c_str(), F_OK) == 0 ||
+                     config::find_private_queue(state) != state;
+  if (moves)
+    if (Status idle = check_queue_is_idle(folders); !idle.ok()) return idle;
+  const Result<posix::Fd> lock = lock_queue(state);
+  if (!lock.ok()) return lock.error();
+  if (!config::is_private_queue(state)) return success();
+  if (Status stopped = stop_private_peer(state); !stopped.ok()) return stopped;
+  if (moves) {
+    Status moved = move_queue(state);
+    if (moved.ok()) client::report_private_queue(folders, client::Voice(false));
+    return moved;
+  }
+  if (!shared.value())
+    if (Status kept = config::create_key_file(folders.configuration, own.value().text());
+        !kept.ok())
+      return kept;
+  const Result<posix::Fd> directory = posix::open_folder(state + "/peer");
+  if (!directory.ok()) return directory.error();
+  if (::unlink(config::private_mark_path(state).c_str()) != 0 ||
+      !posix::sync_file(directory.value().get()))
+    return posix::io_error("cannot remove " + config::private_mark_path(state));
+  cli::complain("your private queue becomes an ordinary cluster, and keeps its jobs");
+  return success();
+}
+
+}  // namespace gpl::startup
