@@ -52,11 +52,13 @@ ssh
 	_~/.ssh/authorized_keys_ limits the key to one command, which connects to the peer's port.
 	ssh's host key is not checked, because the peers authenticate each other there.
 
-Links lead only to earlier hosts, so name a host behind NAT last. It cannot be the cluster's
-first host, unless the others reach it in some way. Multi-node jobs do not run across links.
+A new host must reach the first one, so do not start a cluster on a host behind NAT. Hosts
+that were never named together use a relay. *--remove* refuses to take a host's last link.
+Multi-node jobs do not run across links.
 
 If a host's address or ssh port changes, correct your ssh configuration or *--address*, and
-repeat *gpl init*. *--remove* deletes a host's key from the other hosts in your _gpl.toml_.
+repeat *gpl init*. That also restores a lost line in _authorized_keys_. *gpl init* and
+*--remove* delete the keys of hosts that have left the cluster or were forgotten.
 
 # UPGRADING
 

@@ -71,8 +71,9 @@ stage storm faults 'Every kind of workload under seeded faults. Needs root' \
 stage repair faults 'Replaces five machines under load, and kills the keeper 2,000 times' packages=procps \
   watches="$(layers peer/results peer/storage attempt/keeper) tests/e2e/repair_campaigns.py" -- \
   pytest_file repair_campaigns.py
-stage networks faults 'Workloads behind NAT after restarts, and a broken link to the leader' \
-  packages='iproute2 nftables procps' watches="$(layers net peer/cluster) tests/e2e/network_campaigns.py" -- \
+stage networks faults 'Workloads behind NAT after restarts, a broken link to the leader, and links through ssh' \
+  packages='iproute2 nftables procps openssh-server' \
+  watches="$(layers net peer/cluster) src/startup/*link* tests/e2e/network_campaigns.py" -- \
   pytest_file network_campaigns.py
 stage power faults '100 power cuts' packages=e2fsprogs \
   watches="$(layers store artifact attempt/keeper peer/results) tests/e2e/test_power_cuts.py" -- \

@@ -148,6 +148,7 @@ struct SecureDialer::State : std::enable_shared_from_this<SecureDialer::State> {
   State(posix::Loop& loop, const PeerAddress& address, auth::Call call, Done done)
       : loop_(loop),
         where_(to_text(address)),
+        ssh_link_(is_ssh_link(address) ? std::optional(address) : std::nullopt),
         call_(std::move(call)),
         done_(std::move(done)),
         context_(loop.state()),
@@ -180,7 +181,6 @@ struct SecureDialer::State : std::enable_shared_from_this<SecureDialer::State> {
     if (is_ssh_link(address)) {
       Result<posix::Fd> socket = open_ssh_link(address);
       if (!socket.ok()) return Error{Code::not_found, where_ + ": " + socket.error().message};
-      ssh_link_ = address;
       greet(std::move(socket).value());
       return success();
     }
@@ -208,7 +208,12 @@ struct SecureDialer::State : std::enable_shared_from_this<SecureDialer::State> {
 
   void greeted(Result<SecureSocket> made) {
     if (!made.ok()) {
-      return tell(Error{made.error().code, where_ + ": " + made.error().message});
+      const bool has_ended = ssh_link_ && made.error().code == Code::not_found;
+      return tell(Error{
+          made.error().code,
+          where_ + ": " +
+              (has_ended ? "the link through ssh has failed. 'gpl init' repairs it, or says why"
+                         : made.error().message)});
     }
     if (ssh_link_) made.value().remote = *ssh_link_;
     // A dial of a port of one's own that nobody listens on may meet itself (RFC 9293, simultaneous

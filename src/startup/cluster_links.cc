@@ -13,6 +13,29 @@ Status store_links(const RemoteInstallation& remote, const HostLinks& links) {
   return stored.ok() ? success() : Status(stored.error());
 }
 
+/// A peer reads its links only when it starts.
+Status apply_links(const SetupHost& host, const client::Voice& voice) {
+  if (Status stored = store_links(host.remote, host.links); !stored.ok()) return stored;
+  if (host.own_peer == PeerId{} || !host.remote.run("ssh-relay").ok()) return success();
+  voice.say("restarting the worker on " + host.remote.host_name + " with new addresses");
+  const Result<std::string> restarted = host.remote.run("worker restart");
+  return restarted.ok() ? success() : Status(restarted.error());
+}
+
+bool is_through_ssh(const HostLinks::Route& route) {
+  return route.address.starts_with(client::SshAddress::scheme);
+}
+
+bool has_route(const SetupHost& from, const SetupHost& to) {
+  return std::ranges::count(from.links.routes, to.own_peer, &HostLinks::Route::peer) > 0;
+}
+
+std::string format_link_failure(const SetupHost& source, const SetupHost& target,
+                                const Error& error) {
+  return "cannot link " + source.remote.host_name + " to " + target.remote.host_name +
+         " through ssh: " + error.message;
+}
+
 /// Returns the URL by which `source` now reaches the peer of `target`.
 Result<std::string> link_through_ssh(SetupHost& source, const SetupHost& target) {
   if (source.links.public_key.empty()) {
@@ -25,9 +48,7 @@ Result<std::string> link_through_ssh(SetupHost& source, const SetupHost& target)
       target.remote.run("__service links authorize", source.links.public_key);
   if (!step.ok()) return step;
   step = source.remote.run("__service links test", url);
-  if (step.ok()) return url;
-  (void)target.remote.run("__service links revoke", source.links.public_key);
-  return step;
+  return step.ok() ? url : step;
 }
 
 }  // namespace
@@ -37,39 +58,68 @@ HostLinks read_links(const RemoteInstallation& remote) {
                                                   : "");
 }
 
-Status update_links(std::vector<SetupHost>& hosts, const std::vector<PublicAddress>& addresses,
-                    const client::Voice& voice) {
-  std::vector<HostLinks> before;
+Status store_public_addresses(std::vector<SetupHost>& hosts,
+                              const std::vector<PublicAddress>& addresses,
+                              const client::Voice& voice) {
   for (SetupHost& host : hosts) {
-    before.push_back(host.own_peer != PeerId{} ? read_links(host.remote) : HostLinks());
-    host.links = before.back();
+    if (host.own_peer != PeerId{}) host.links = read_links(host.remote);
+    const std::string before = host.links.public_address;
     for (const PublicAddress& each : addresses)
       if (each.host == host.remote.host.address()) host.links.public_address = each.address;
-  }
-  for (std::size_t index = 0; index < hosts.size(); ++index) {
-    SetupHost& host = hosts[index];
-    for (HostLinks::Route& route : host.links.routes) {
-      const auto target = std::ranges::find(hosts, route.peer, &SetupHost::own_peer);
-      if (target == hosts.end()) continue;
-      if (!route.address.starts_with(client::SshAddress::scheme)) {
-        if (!target->links.public_address.empty()) route.address = target->links.public_address;
-      } else if (const std::string url = target->remote.host.destination().url();
-                 // This machine may now reach the target in a way that the host cannot.
-                 url != route.address && host.remote.run("__service links test", url).ok()) {
-        route.address = url;
-      }
-    }
-    if (host.links == before[index]) continue;
+    if (host.links.public_address == before) continue;
     if (!host.remote.supports_links())
       return Error{Code::unsupported, "--address needs gpl 0.4.0 on " + host.remote.host_name +
                                           ". Run 'gpl init --upgrade' first"};
-    if (Status stored = store_links(host.remote, host.links); !stored.ok()) return stored;
-    if (host.own_peer == PeerId{} || !host.remote.run("ssh-relay").ok()) continue;
-    voice.say("restarting the worker on " + host.remote.host_name + " with new addresses");
-    if (const auto restarted = host.remote.run("worker restart"); !restarted.ok())
-      return restarted.error();
+    if (Status applied = apply_links(host, voice); !applied.ok()) return applied;
   }
   return success();
+}
+
+Status repair_links(std::vector<SetupHost>& hosts, const client::Voice& voice) {
+  for (SetupHost& host : hosts) {
+    const HostLinks before = host.links;
+    for (HostLinks::Route& route : host.links.routes) {
+      const auto target = std::ranges::find(hosts, route.peer, &SetupHost::own_peer);
+      if (target == hosts.end()) continue;
+      if (!is_through_ssh(route)) {
+        if (!target->links.public_address.empty()) route.address = target->links.public_address;
+        continue;
+      }
+      // This machine may now reach the target in a way that the host cannot, so a working route
+      // stays.
+      if (host.remote.run("__service links test", route.address).ok()) continue;
+      if (const Result<std::string> url = link_through_ssh(host, *target); url.ok())
+        route.address = url.value();
+      else
+        cli::complain("warning: " + format_link_failure(host, *target, url.error()));
+    }
+    for (const SetupHost& target : hosts) {
+      if (host.links.public_key.empty() || target.own_peer == PeerId{} ||
+          target.own_peer == host.own_peer || has_route(host, target) || has_route(target, host))
+        continue;
+      if (const Result<std::string> url = link_through_ssh(host, target); url.ok())
+        host.links.routes.push_back({target.own_peer, url.value()});
+      else
+        (void)target.remote.run("__service links revoke", host.links.public_key);
+    }
+    if (host.links == before) continue;
+    if (Status applied = apply_links(host, voice); !applied.ok()) return applied;
+    settle_links(host, hosts);
+  }
+  return success();
+}
+
+Status prune_links(SetupHost& host, const wire::ClusterStatus& status, const client::Voice& voice) {
+  const auto has_left = [&](PeerId peer) { return find_peer_in(status, peer) == nullptr; };
+  for (const auto& [peer, key] : host.links.guests)
+    if (has_left(peer))
+      if (const auto revoked = host.remote.run("__service links revoke", key); !revoked.ok())
+        return revoked.error();
+  const bool has_lost_guest =
+      std::erase_if(host.links.guests, [&](const auto& each) { return has_left(each.first); }) > 0;
+  if (std::erase_if(host.links.routes, [&](const auto& each) { return has_left(each.peer); }) > 0)
+    return apply_links(host, voice);
+  return has_lost_guest ? store_links(host.remote, host.links) : success();
 }
 
 bool uses_links(const std::vector<SetupHost>& hosts) {
@@ -91,8 +141,7 @@ Status link_host(SetupHost& source, const std::vector<SetupHost>& hosts, bool on
     if (address.ok())
       source.links.routes.push_back({target.own_peer, address.value()});
     else
-      failures.push_back("cannot link " + source.remote.host_name + " to " +
-                         target.remote.host_name + " through ssh: " + address.error().message);
+      failures.push_back(format_link_failure(source, target, address.error()));
     if (address.ok() && !is_public) linked.push_back(target.remote.host_name);
   }
   if (source.links.routes.empty())
@@ -105,24 +154,24 @@ Status link_host(SetupHost& source, const std::vector<SetupHost>& hosts, bool on
   return store_links(source.remote, source.links);
 }
 
-Status unlink_host(const SetupHost& removed, const RemoteInstallation& remaining) {
-  if (!remaining.supports_links()) return success();
-  HostLinks links = read_links(remaining);
-  if (std::erase_if(links.routes,
-                    [&](const auto& route) { return route.peer == removed.own_peer; }) > 0)
-    if (Status stored = store_links(remaining, links); !stored.ok()) return stored;
-  if (removed.links.public_key.empty()) return success();
-  const Result<std::string> revoked =
-      remaining.run("__service links revoke", removed.links.public_key);
-  return revoked.ok() ? success() : Status(revoked.error());
-}
-
-void undo_links(SetupHost& source, const std::vector<SetupHost>& hosts) {
-  if (source.links.routes.empty() && source.links.public_key.empty()) return;
-  for (const SetupHost& target : hosts)
-    if (target.own_peer != PeerId{}) (void)unlink_host(source, target.remote);
-  source.links = {source.links.public_address};
-  (void)store_links(source.remote, source.links);
+void settle_links(SetupHost& source, std::vector<SetupHost>& hosts) {
+  HostLinks& links = source.links;
+  if (links.routes.empty() && links.public_key.empty()) return;
+  const bool has_joined = source.own_peer != PeerId{};
+  for (SetupHost& target : hosts) {
+    if (target.own_peer == PeerId{} || &target == &source || links.public_key.empty()) continue;
+    const auto route = std::ranges::find(links.routes, target.own_peer, &HostLinks::Route::peer);
+    if (has_joined && route != links.routes.end() && is_through_ssh(*route)) {
+      target.links.guests[source.own_peer] = links.public_key;
+      if (const Status stored = store_links(target.remote, target.links); !stored.ok())
+        cli::complain("warning: " + stored.error().message);
+    } else {
+      (void)target.remote.run("__service links revoke", links.public_key);
+    }
+  }
+  if (has_joined) return;
+  links = {links.public_address};
+  (void)store_links(source.remote, links);
 }
 
 }  // namespace gpl::startup

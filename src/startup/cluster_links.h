@@ -8,10 +8,18 @@
 /// The part of `gpl init` that connects hosts which cannot reach each other's own addresses.
 namespace gpl::startup {
 
-/// Reads the links of the hosts that have a peer, and stores the public addresses of all. A route
-/// to a host whose address has changed is corrected, and a peer whose links change is restarted.
-Status update_links(std::vector<SetupHost>& hosts, const std::vector<PublicAddress>& addresses,
-                    const client::Voice& voice);
+/// Reads the links of the hosts that have a peer, and stores the public addresses of all.
+Status store_public_addresses(std::vector<SetupHost>& hosts,
+                              const std::vector<PublicAddress>& addresses,
+                              const client::Voice& voice);
+
+/// Restores the links that no longer work, for example because a container has a new ssh port or
+/// has lost its authorized keys. A host with a key is also linked to those that it has no link
+/// with. Requires that the peers run.
+Status repair_links(std::vector<SetupHost>& hosts, const client::Voice& voice);
+
+/// Deletes the host's routes to peers that are no longer in the cluster, and their keys.
+Status prune_links(SetupHost& host, const wire::ClusterStatus& status, const client::Voice& voice);
 
 /// Whether a new host should get links before it first tries to join.
 bool uses_links(const std::vector<SetupHost>& hosts);
@@ -21,11 +29,9 @@ bool uses_links(const std::vector<SetupHost>& hosts);
 Status link_host(SetupHost& source, const std::vector<SetupHost>& hosts, bool only_ssh,
                  const client::Voice& voice);
 
-/// Removes the route to `removed`, and its key, from `remaining`.
-Status unlink_host(const SetupHost& removed, const RemoteInstallation& remaining);
-
-/// Takes back the routes and the key of a host that could not join.
-void undo_links(SetupHost& source, const std::vector<SetupHost>& hosts);
+/// Records the key of `source` on the hosts that it reaches through ssh. If it has not joined,
+/// takes back its routes and its key instead.
+void settle_links(SetupHost& source, std::vector<SetupHost>& hosts);
 
 HostLinks read_links(const RemoteInstallation& remote);
 

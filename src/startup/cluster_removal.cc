@@ -5,8 +5,8 @@
 #include "gpl/cli/output.h"
 #include "gpl/cli/session.h"
 #include "startup/cluster_hosts.h"
-#include "startup/cluster_links.h"
 #include "startup/default_cluster.h"
+#include "startup/link_removal.h"
 
 namespace gpl::startup {
 namespace {
@@ -16,9 +16,9 @@ bool can_be_removed(std::string_view version) { return !is_older_version(version
 
 /// Whether any machine has a peer's state in the account's home directory.
 Result<bool> home_has_peer(const client::SshHost& host) {
-  const Result<std::string> found =
-      host.run(R"sh(for f in "${XDG_STATE_HOME:-$HOME/.local/state}"/gpl/*/peer/identity; )sh"
-               R"sh(do if [ -e "$f" ]; then echo found; fi; done)sh");
+  const Result<std::string> found = host.run(
+      R"sh(for f in "${XDG_STATE_HOME:-$HOME/.local/state}"/gpl/*/peer/identity; )sh"
+      R"sh(do if [ -e "${f%identity}private" ]; then :; elif [ -e "$f" ]; then echo found; fi; done)sh");
   return found.ok() ? Result(!found.value().empty()) : found.error();
 }
 
@@ -55,6 +55,7 @@ class ClusterRemoval {
     }
     if (Status unlisted = remove_from_default_cluster(removed_, folders_, voice_); !unlisted.ok())
       return unlisted;
+    if (!removed_.empty()) prune_configured_hosts(folders_, voice_);
     if (!left.ok() || incomplete_.empty()) return left;
     return Error{Code::busy, "gpl remains on " + in_words(incomplete_) + ", for the reason above"};
   }
@@ -95,33 +96,13 @@ class ClusterRemoval {
     cluster.value().session.reset();
     if (Status ready = check(cluster.value().status, cluster.value().roster); !ready.ok())
       return ready;
-    for (SetupHost* host : in_order_of_maintenance(hosts_, cluster.value().status)) {
-      host->links = read_links(host->remote);
+    if (Status linked =
+            force_ ? success() : check_links_remain(hosts_, cluster.value().status, folders_);
+        !linked.ok())
+      return refusal_to_remove(linked.error().message);
+    for (const SetupHost* host : in_order_of_maintenance(hosts_, cluster.value().status))
       if (Status left = remove_peer(*host); !left.ok()) return left;
-      unlink_from_remaining_hosts(*host);
-    }
     return success();
-  }
-
-  void unlink_from_remaining_hosts(const SetupHost& removed) {
-    const config::Meeting meeting = cli::own_configuration(folders_).value_or({}).meeting;
-    for (const std::string& url : meeting.ssh_peers) {
-      const Result<client::SshAddress> address = client::SshAddress::parse(url);
-      const auto is_named = [&](const SetupHost& host) {
-        return host.remote.host.address() == address.value();
-      };
-      if (!address.ok() || std::ranges::any_of(hosts_, is_named) ||
-          std::ranges::count(unreachable_, address.value()) > 0)
-        continue;
-      const auto ssh = client::SshHost::configure(address.value(), folders_.state);
-      const auto remote = ssh.ok() ? find_installed(ssh.value()) : ssh.error();
-      if (remote.ok() && remote.value().program.empty()) continue;
-      const Status unlinked = remote.ok() ? unlink_host(removed, remote.value()) : remote.error();
-      if (!unlinked.ok() && !removed.links.public_key.empty())
-        cli::complain("warning: a gpl-link key of " + removed.remote.host_name +
-                      " may remain in ~/.ssh/authorized_keys on " + address.value().host + ": " +
-                      unlinked.error().message);
-    }
   }
 
   /// Finds the obstacles that would otherwise appear after some hosts have left.

@@ -43,14 +43,18 @@ class ClusterSetup {
 
   Status run(const std::vector<client::SshAddress>& addresses) {
     if (Status prepared = prepare_hosts(addresses); !prepared.ok()) return prepared;
-    if (Status updated = update_links(hosts_, options_.public_addresses, voice_); !updated.ok())
+    if (Status updated = store_public_addresses(hosts_, options_.public_addresses, voice_);
+        !updated.ok())
       return updated;
     const bool is_new = std::ranges::none_of(hosts_, &SetupHost::has_peer);
     const bool grows = !std::ranges::all_of(hosts_, &SetupHost::has_peer);
     if (Status started = is_new ? create_cluster() : start_stopped_peers(hosts_, voice_);
         !started.ok())
       return started;
+    if (Status repaired = repair_links(hosts_, voice_); !repaired.ok()) return repaired;
     if (Status connected = connect(); !connected.ok()) return connected;
+    for (SetupHost& host : hosts_)
+      if (Status pruned = prune_links(host, cluster_.status, voice_); !pruned.ok()) return pruned;
     if (options_.upgrades)
       if (Status done =
               upgrade_hosts(hosts_, cluster_.status, options_.addition.binaries, folders_, voice_);
@@ -148,7 +152,7 @@ class ClusterSetup {
     Status added = add_peer(*cluster_.session, host.remote.host.address(), addition, voice_);
     const Result<SetupHost> now = inspect_host(host.remote);
     if (now.ok()) host.own_peer = now.value().own_peer;
-    if (!added.ok() && now.ok() && host.own_peer == PeerId{}) undo_links(host, hosts_);
+    if (now.ok()) settle_links(host, hosts_);
     return added;
   }
 

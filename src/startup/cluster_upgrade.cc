@@ -93,7 +93,8 @@ Status upgrade_hosts(std::vector<SetupHost>& hosts, const wire::ClusterStatus& s
   }
   if (const std::vector<std::string> others = peers_without_host(status, hosts); !others.empty())
     voice.complain("not upgrading " + in_words(others) +
-                   ": this command reaches no worker of your account there");
+                   ": this command reaches no worker of your account there. If you have one, name "
+                   "that host too");
   for (const HostUpgrade& upgrade : upgrades)
     if (const Status done = upgrade_host(upgrade, status.voters, folders, voice); !done.ok())
       return Error{Code::io, done.error().message + "\nthe upgrade has stopped at " +

@@ -13,6 +13,9 @@ HostLinks HostLinks::parse(std::string_view text) {
     if (words.size() == 3 && words[0] == "key") links.public_key = line.substr(words[0].size() + 1);
     if (words.size() == 3 && words[0] == "route")
       links.routes.push_back({PeerId{peer::number_of_hex(words[1])}, std::string(words[2])});
+    if (words.size() == 4 && words[0] == "guest")
+      links.guests[PeerId{peer::number_of_hex(words[1])}] =
+          std::string(words[2]).append(" ").append(words[3]);
   }
   return links;
 }
@@ -23,6 +26,7 @@ std::string HostLinks::text() const {
   if (!public_key.empty()) lines += "key " + public_key + "\n";
   for (const Route& route : routes)
     lines += "route " + hex(route.peer.value) + " " + route.address + "\n";
+  for (const auto& [peer, key] : guests) lines += "guest " + hex(peer.value) + " " + key + "\n";
   return lines;
 }
 

@@ -88,12 +88,16 @@ struct PeerAddition {
         session, {"", to_member_name(remote.host_name), role, addition_ticket_validity, {}}, voice);
     if (!ticket.ok()) return ticket.error();
     const std::string input = ticket.value().text() + "\n";
-    if (link && remote.supports_links()) {
+    if (remote.supports_links()) {
       const Result<std::string> tried = remote.run("__service links join", input);
       if (!tried.ok()) return tried.error();
       TextCursor failure(tried.value());
       if (!failure.take("unreachable ")) return success();
-      if (const Status linked = link(); !linked.ok())
+      if (const Status linked = link ? link()
+                                     : Error{Code::not_found,
+                                             "to link it through ssh, name it to 'gpl init --role "
+                                             "worker' together with a host of the cluster"};
+          !linked.ok())
         return Error{Code::not_found, remote.attributed(std::string(failure.rest())) + "\n" +
                                           linked.error().message};
     }

@@ -3,9 +3,11 @@ import re
 import time
 
 from conftest import eventually
+from empty_servers import ALL, files_of_gpl, init, switch_off
 from machines import cluster, machines
 from members import ok
 from nat import await_relay, behind_nat, run_every_workload
+from rented import containers, link_keys, map_port
 from test_handover import unreported_results
 
 
@@ -64,3 +66,40 @@ def test_a_holder_stays_if_the_ephemeral_worker_cannot_report(gpl):
         leave = holder("leave", timeout=90)
         assert leave.returncode != 0 and b"would lose the results of job 1" in leave.stderr, leave.stderr
         node.host.run("nft", "flush ruleset", check=True)
+
+
+def test_hosts_that_were_named_apart_use_a_relay_and_are_not_stranded(gpl):
+    with containers(gpl, 3) as (laptop, lab1, _, _):
+        init(laptop, *ALL[:2])
+        init(laptop, "--role", "worker", ALL[0], ALL[2])
+        job = ok(laptop, "submit", "--on", "lab3", "--", "sh", "-c", "echo far > x")
+        assert ok(laptop, "run", "--on", "lab2", "--data", f"{job}:x", "--", "cat", "x") == "far"
+        assert "would lose its link" in init(laptop, "--remove", ALL[0], code=1)
+        init(laptop, *ALL[1:])
+        init(laptop, "--remove", ALL[0])
+        assert files_of_gpl(lab1) == [] and link_keys(lab1) == []
+        assert ok(laptop, "run", "--on", "lab3", "--", "hostname") == "lab3"
+
+
+def test_init_repairs_a_restarted_container(gpl):
+    with containers(gpl, 2) as (laptop, lab1, lab2):
+        init(laptop, *ALL[:2])
+        ok(lab1, "worker", "stop")
+        (lab1.home / ".ssh/authorized_keys").unlink()
+        lab1.host.run("nft", f"add rule inet lost input ip saddr {lab2.host.v4} tcp dport 22 reject with tcp reset",
+                      check=True)
+        map_port(lab1, 40001, 22)
+        settings = laptop.base / "ssh/config"
+        settings.write_text(settings.read_text().replace("Host lab1\n", "Host lab1\nPort 40001\nStrictHostKeyChecking no\n")
+                            .replace("StrictHostKeyChecking yes\n", ""))
+        assert "restarting the worker on lab2 with new addresses" in init(laptop)
+        assert ok(laptop, "run", "--on", "lab2", "--", "hostname") == "lab2"
+
+
+def test_the_key_of_a_lost_container_is_dropped(gpl):
+    with containers(gpl, 2) as (laptop, lab1, lab2):
+        init(laptop, *ALL[:2])
+        switch_off(lab2)
+        eventually(lambda: laptop("peers", "forget", "lab2").returncode == 0)
+        init(laptop, "--remove", "--force", "ssh://lab2", code=1)
+        assert link_keys(lab1) == []

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <utility>
 
+#include "gpl/net/ssh_link.h"
 #include "gpl/posix/random.h"
 #include "peer/cluster/links/address_book.h"
 #include "peer/cluster/links/announcements.h"
@@ -45,6 +46,8 @@ struct Mesh::State : MeshBase {
   RelayServer relay_server;
   PortTests port_tests;
   Announcements announcements;
+  /// Peers that a link through ssh has announced. They may have no address, and need a relay.
+  std::set<PeerId> behind_ssh;
 
  private:
   bool should_dial(const PeerDialer::Goal& goal) const;
@@ -195,6 +198,7 @@ void Mesh::drop_stuck_links() { state_->drop_stuck_links(); }
 void Mesh::forget(PeerId peer) {
   roster().is_ephemeral(peer) ? state_->book.erase(peer) : state_->book.forget(peer);
   state_->announcements.forget(peer);
+  state_->behind_ssh.erase(peer);
   state_->table.stop_dialling(peer);
   state_->save();
 }
@@ -364,6 +368,8 @@ void Mesh::State::take_known(const Link& link, const wire::KnownPeers& known) {
   for (const wire::KnownPeer& one : known.peers) {
     if (++taken > AddressBook::most_peers) return;
     if (book.told(one, link.remote)) dialer.hint(one.peer);
+    if (net::is_ssh_link(link.address) && behind_ssh.size() < AddressBook::most_peers)
+      behind_ssh.insert(one.peer);
   }
 }
 
@@ -378,7 +384,8 @@ std::set<PeerId> Mesh::State::far_peers() const {
 
 std::vector<PeerId> Mesh::State::missing_peers() const {
   std::set<PeerId> peers;
-  for (const std::vector<PeerId>& some : {book.peers(), on_demand.demanded()})
+  for (const std::vector<PeerId>& some :
+       {book.peers(), on_demand.demanded(), std::vector(behind_ssh.begin(), behind_ssh.end())})
     for (const PeerId peer : some)
       if (peer != options.identity.peer && !linked.contains(peer) && on_demand.should_dial(peer))
         peers.insert(peer);
