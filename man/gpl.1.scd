@@ -523,29 +523,34 @@ If no cluster is configured or found, these start a peer that only you can use: 
 submit*, *serve*, *dev*, *top* and *web*, *sbatch*, Python's *spawn*, and any run or call
 with an option that needs a cluster. A project's defaults never start it, and all other
 runs and calls stay local. Where these pages say that something needs a cluster, the private
-queue is enough, except for *--nodes* above 1, members and pools.
+queue is enough, except for *--nodes* above 1, members and pools. *--after*, *--service* and
+*--data* _JOB_:_PATH_ use the queue, but do not create it.
 
 The peer opens no TCP port and creates no key file. It offers what *gpl.toml*(5) says, and
 exits after *queue_idle_time* without a client or an unfinished job. Its history stays, and any
-command that needs the queue starts it again. After a reboot, waiting jobs continue with the
-first such command. *gpl leave* deletes the queue.
+command that needs the queue starts it again. After a reboot or a crash, waiting jobs continue with the
+first such command. *gpl leave* deletes the queue. If you have a cluster, that needs
+GPL_PEERS=private://.
 
 A job gets PATH, LANG, VIRTUAL_ENV and the GPU driver's settings from the shell that submits or
-reruns it, up to 32 KiB. It gets only cards in that shell's CUDA_VISIBLE_DEVICES, unless
+reruns it, up to 32 KiB. It gets only cards in that shell's CUDA_VISIBLE_DEVICES, unless that is empty or
 _gpl.toml_ lists the devices. Resource limits and the Python environments that *--framework*
 searches are those of the shell that started the peer.
 
 Jobs and local runs share one sequence of numbers. In *gpl get*, *ls*, *compare* and
-*forget*, a number, a name, *last* and *all* cover both. Other commands see only the queue.
+*forget*, a number, a name, *last* and *all* cover both. Other commands see only the queue,
+and warn if a later local run is the better match. *--data*, *--after* and *gpl cancel*
+refuse in that case. This covers the last 1,000 names.
 
 No private queue is created inside a job, in a Slurm allocation, where *sbatch --version*
 succeeds or takes over 2 seconds, on a machine with a system worker, or while you have a
 key, a membership or *peers*.
 
-*gpl worker* turns the queue into an ordinary cluster, also while jobs run. A cluster that you
+*gpl worker* turns the queue into an ordinary cluster, also while jobs run. Unfinished jobs
+keep the settings of their shells on every machine. A cluster that you
 configure later takes precedence, and *--peers private://* still reaches the queue. Before this
 machine becomes a peer of another cluster, the queue's jobs must have ended. Its data then
-moves to _private/_ in the state directory. To remove it, delete that directory.
+moves to _private/_ in the state directory, and stays private. To remove it, delete that directory.
 
 # SSH
 

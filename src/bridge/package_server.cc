@@ -20,6 +20,7 @@
 #include "gpl/client/callers_python.h"
 #include "gpl/client/function_calls.h"
 #include "gpl/client/prepared_calls.h"
+#include "gpl/client/private_queue.h"
 #include "gpl/jobspec/job_request.h"
 #include "gpl/peer/identity.h"
 #include "gpl/posix/this_process.h"
@@ -135,7 +136,9 @@ Status run_package_job_here(const jobspec::Surroundings& around, bool is_local) 
   posix::signal_when_parent_ends(SIGTERM);
   const client::Voice voice{false};
   PackageChannel channel(nullptr);
-  greet_package(channel, false, {true, false}, !is_local && std::getenv("GPL_JOB_ID") == nullptr);
+  greet_package(channel, false, {true, false},
+                !is_local && std::getenv("GPL_JOB_ID") == nullptr &&
+                    client::preferred_cluster(around.folders).empty());
   std::vector<std::string> records = PackageChannel::read();
   if (records.size() < 3) return success();
   const Json asked = Json::parse(records.front());

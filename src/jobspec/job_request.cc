@@ -318,18 +318,34 @@ std::string needing_cluster(const JobRequest& asked) {
   return of_jobs ? "--data JOB:PATH" : "";
 }
 
-bool needs_queue(const JobRequest& asked) {
-  if (needing_cluster(asked).empty()) return false;
-  JobRequest local = asked;
-  drop_queue_defaults(local);
-  return !needing_cluster(local).empty();
+client::QueueUse queue_use_of(const cli::ParsedOptions& options) {
+  // A new queue has no job or service to refer to, and only one machine.
+  const bool needs_earlier_queue =
+      options.has("after") || options.has("service") ||
+      number_in<int>(options.last("nodes")).value_or(1) > 1 ||
+      std::ranges::any_of(options.all("data"), [](const std::string& value) {
+        return !client::parse_data(value).value_or({}).job.empty();
+      });
+  return needs_earlier_queue                       ? client::QueueUse::if_present
+         : option_needing_cluster(options).empty() ? client::QueueUse::never
+                                                   : client::QueueUse::create;
 }
 
-bool call_needs_queue(const cli::ParsedOptions& options) {
-  return !option_needing_cluster(options).empty() ||
-         std::ranges::any_of(options.all("data"), [](const std::string& value) {
-           return !client::parse_data(value).value_or({}).job.empty();
-         });
+client::QueueUse queue_use_of(const JobRequest& asked) {
+  if (needing_cluster(asked).empty()) return client::QueueUse::never;
+  cli::ParsedOptions own = asked.options;
+  for (const OptionOrigin& each : asked.origins)
+    if (const auto values = own.values.find(each.option);
+        each.is_default && values != own.values.end()) {
+      std::erase(values->second, each.value);
+      if (values->second.empty()) own.values.erase(values);
+    }
+  const BatchScript* batch = asked.job.spec.batch->get();
+  const client::QueueUse use = queue_use_of(own);
+  return use == client::QueueUse::never &&
+                 (begin_time_of(asked.job.spec) || (batch && *batch->is_singleton))
+             ? client::QueueUse::create
+             : use;
 }
 
 std::vector<std::string> queue_options() {

@@ -17,6 +17,7 @@
 #include "gpl/startup/cluster_removal.h"
 #include "gpl/startup/enrolment.h"
 #include "gpl/startup/host_links.h"
+#include "gpl/startup/private_peer.h"
 #include "gpl/startup/worker_install.h"
 #include "startup/remote_install.h"
 #include "startup/worker_process.h"
@@ -82,6 +83,14 @@ Status check_no_credentials(const config::Folders& folders) {
   return success();
 }
 
+Status check_no_private_queue(const config::Folders& folders) {
+  if (!config::find_private_queue(folders.state)) return success();
+  return Error{Code::busy,
+               "your account has a private queue here, whose results may be the only copy. To get "
+               "them, log in and use 'gpl status' and 'gpl get'. To delete them, name this host to "
+               "'gpl init --remove --force'"};
+}
+
 /// A run that has ended keeps its directory only while it has output files.
 Status check_local_runs(const std::string& state, bool force) {
   if (!is_present(state + "/jobs")) return success();
@@ -122,18 +131,14 @@ Result<std::string> remove_installation(bool force) {
   const config::Folders& folders = found.value();
   if (config::is_system_state(folders.state))
     return Error{Code::denied, "the system worker is removed with its package"};
-  if (config::find_private_queue(folders.state) && !force)
-    return Error{Code::busy,
-                 "your account has a private queue here, whose results may be the only copy. To "
-                 "delete them, name this host to 'gpl init --remove --force'"};
-  if (is_present(folders.state + "/peer/identity") ||
-      listening_peer(config::moved_queue_directory(folders.state)) > 0 ||
-      listening_peer(folders.state) > 0)
+  if (config::has_cluster_peer(folders.state) ||
+      (listening_peer(folders.state) > 0 && !config::is_private_queue(folders.state)))
     return Error{Code::busy, "your account still has a worker here"};
   Status step = remove_worker_service();  // It would create a new cluster at the next boot.
   if (step.ok()) step = remove_credentials(folders);
   if (step.ok() && !shares_home_with_peer(folders)) step = revoke_all_link_keys();
   if (step.ok()) step = check_no_credentials(folders);
+  if (step.ok()) step = force ? end_private_queue(folders) : check_no_private_queue(folders);
   if (step.ok()) step = check_local_runs(folders.state, force);
   if (step.ok()) step = posix::remove_tree_at(AT_FDCWD, folders.state);
   if (!step.ok()) return step.error();

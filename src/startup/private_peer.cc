@@ -43,9 +43,6 @@ Result<posix::Fd> await_lock(const std::string& path) {
   return file;
 }
 
-/// Held by whoever starts, converts or moves the queue.
-Result<posix::Fd> lock_queue(const std::string& state) { return await_lock(state + "/queue.lock"); }
-
 /// Waits until a peer that is starting listens, or one that is exiting is gone. Returns the process
 /// of the former, or 0.
 Result<pid_t> settled_peer(const std::string& directory) {
@@ -73,11 +70,11 @@ Result<auth::Key> read_private_key(const std::string& directory) {
   return key.ok() ? key : Error{Code::io, path + " is damaged"};
 }
 
-Status mark_as_private(const std::string& state) {
+Status mark_as_private(const std::string& state, const auth::Key& key) {
   if (Status made = posix::make_folders(state + "/peer", 0700); !made.ok()) return made;
   const Result<posix::Fd> directory = posix::open_folder(state + "/peer");
   if (!directory.ok()) return directory.error();
-  return posix::replace_file_at(directory.value().get(), "private", auth::Key::draw().text(),
+  return posix::replace_file_at(directory.value().get(), "private", key.text(),
                                 posix::Durability::synced);
 }
 
@@ -126,17 +123,20 @@ Status move_queue(const std::string& state) {
 Result<int> start_under_lock(const config::Folders& folders, bool may_create) {
   const std::string& state = folders.state;
   if (Status usable = config::use_state_folder(state); !usable.ok()) return usable.error();
-  Result<posix::Fd> lock = lock_queue(state);
+  Result<posix::Fd> lock = lock_private_queue(state);
   if (!lock.ok()) return lock.error();
   const std::optional<std::string> found = config::find_private_queue(state);
-  // A worker that is starting creates its key first.
-  if (!found && (!may_create || config::has_cluster_peer(state) ||
-                 ::access(config::key_file_path(folders.configuration).c_str(), F_OK) == 0))
-    return 0;
+  if (!found && (!may_create || config::has_cluster_peer(state))) return 0;
   const std::string directory = found.value_or(state);
   if (!config::is_private_queue(directory))
-    if (Status ready = found ? move_queue(state) : mark_as_private(state); !ready.ok())
+    if (Status ready = found ? move_queue(state) : mark_as_private(state, auth::Key::draw());
+        !ready.ok())
       return ready.error();
+  // A worker that is starting creates its key, and then looks for the mark.
+  if (!found && ::access(config::key_file_path(folders.configuration).c_str(), F_OK) == 0) {
+    ::unlink(config::private_mark_path(state).c_str());
+    return 0;
+  }
   const Result<pid_t> running = settled_peer(directory);
   if (!running.ok()) return running.error();
   if (running.value() > 0) return 0;
@@ -151,12 +151,8 @@ Result<int> start_under_lock(const config::Folders& folders, bool may_create) {
   return is_peer || exit_code != 0 ? exit_code : cli::print("started\n");
 }
 
-Status check_queue_is_idle(const config::Folders& folders) {
-  const client::Voice quiet(true);
-  const auto session = client::open_private_queue(folders, false, quiet);
-  if (!session.ok()) return session.error();
-  if (session.value() == nullptr) return success();
-  const auto status = session.value()->ask_for<wire::ClusterStatus>(wire::AskCluster{});
+Status check_queue_is_idle(client::Session& session) {
+  const auto status = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
   if (!status.ok()) return status.error();
   const std::uint64_t count = status.value().active.size() + status.value().more_active;
   if (count == 0) return success();
@@ -167,6 +163,31 @@ Status check_queue_is_idle(const config::Folders& folders) {
 }
 
 }  // namespace
+
+Result<posix::Fd> lock_private_queue(const std::string& state_directory) {
+  return await_lock(state_directory + "/queue.lock");
+}
+
+Status end_private_queue(const config::Folders& folders) {
+  const client::Voice quiet(true);
+  const auto session = client::open_private_queue(folders, false, quiet);
+  if (!session.ok()) return session.error();
+  if (session.value() == nullptr) return success();
+  if (Status idle = check_queue_is_idle(*session.value()); !idle.ok()) return idle;
+  const std::string directory = config::find_private_queue(folders.state).value_or(folders.state);
+  if (Status stopped = stop_private_peer(directory); !stopped.ok()) return stopped;
+  const Result<posix::Fd> gone = await_lock(directory + "/keeper.lock");
+  return gone.ok() ? success() : Status(gone.error());
+}
+
+void restore_private_queue(const config::Folders& folders, const auth::Key& key) {
+  const Result<posix::Fd> lock = lock_private_queue(folders.state);
+  // Another worker may have started at the same time.
+  if (!lock.ok() || !peer::Peer::await_end(folders.state, milliseconds(10)) ||
+      !mark_as_private(folders.state, key).ok())
+    return;
+  ::unlink(config::key_file_path(folders.configuration).c_str());
+}
 
 int start_private_peer(bool may_create) {
   const Result<config::Folders> folders = config::user_folders();
@@ -186,11 +207,15 @@ Status release_private_queue(const config::Folders& folders, bool joins) {
   const bool moves = joins || shared.value().value_or(own.value()) != own.value() ||
                      ::access(config::membership_path(state).c_str(), F_OK) == 0 ||
                      config::find_private_queue(state) != state;
-  if (moves)
-    if (Status idle = check_queue_is_idle(folders); !idle.ok()) return idle;
-  const Result<posix::Fd> lock = lock_queue(state);
+  const client::Voice quiet(true);
+  const auto session = moves ? client::open_private_queue(folders, false, quiet)
+                             : std::unique_ptr<client::Session>();
+  if (!session.ok()) return session.error();
+  const Result<posix::Fd> lock = lock_private_queue(state);
   if (!lock.ok()) return lock.error();
   if (!config::is_private_queue(state)) return success();
+  if (session.value())
+    if (Status idle = check_queue_is_idle(*session.value()); !idle.ok()) return idle;
   if (Status stopped = stop_private_peer(state); !stopped.ok()) return stopped;
   if (moves) {
     Status moved = move_queue(state);
@@ -206,7 +231,6 @@ Status release_private_queue(const config::Folders& folders, bool joins) {
   if (::unlink(config::private_mark_path(state).c_str()) != 0 ||
       !posix::sync_file(directory.value().get()))
     return posix::io_error("cannot remove " + config::private_mark_path(state));
-  cli::complain("your private queue becomes an ordinary cluster, and keeps its jobs");
   return success();
 }
 

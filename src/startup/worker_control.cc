@@ -215,7 +215,9 @@ Status restart(const config::Folders& folders, const CheckWorkerArguments& check
 int stop_worker(bool is_coordinator) {
   const Result<config::Folders> folders = cli::own_folders();
   if (!folders.ok()) return cli::complain_of(folders.error(), exit_no_service);
-  const std::string& state = folders.value().state;
+  const std::string& own = folders.value().state;
+  const std::string state =
+      config::has_cluster_peer(own) ? own : config::find_private_queue(own).value_or(own);
   const pid_t pid = listening_peer(state);
   const Status stopped = pid > 0 ? stop_process(pid, state) : no_worker(folders.value(), "stop");
   if (!stopped.ok()) {

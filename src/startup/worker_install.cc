@@ -11,6 +11,7 @@
 
 #include "gpl/cli/output.h"
 #include "gpl/cli/session.h"
+#include "gpl/config/private_queue.h"
 #include "gpl/config/system_worker.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
@@ -199,7 +200,9 @@ Status install(cli::ParsedOptions options, std::span<const cli::OptionRow> rows)
   const std::string& state = folders.value().state;
   complete_ssh_path();
   std::string directory = probe::working_folder();
-  if (const pid_t pid = options.values.empty() ? listening_peer(state) : 0; pid > 0) {
+  if (const pid_t pid =
+          options.values.empty() && !config::is_private_queue(state) ? listening_peer(state) : 0;
+      pid > 0) {
     Result<cli::ParsedOptions> running = running_options(pid, rows, directory);
     if (!running.ok()) return running.error();
     options = std::move(running).value();

@@ -25,6 +25,7 @@
 #include "gpl/probe/last_crash.h"
 #include "gpl/startup/enrolment.h"
 #include "gpl/startup/host_links.h"
+#include "gpl/startup/private_peer.h"
 #include "gpl/startup/unit_limits.h"
 #include "gpl/startup/worker_control.h"
 #include "startup/cluster_to_join.h"
@@ -54,6 +55,8 @@ std::string describe(const peer::Peer& peer, const Service& service) {
           counted(static_cast<std::uint64_t>(offer.host.cpus), "CPU") + ", " +
           format_memory_size(offer.host.memory_bytes);
   if (!offer.closed.empty()) line += " (not accepting jobs now: " + offer.closed + ")";
+  if (service.was_private)
+    line += "\nyour private queue is now an ordinary cluster, and keeps its jobs";
   if (*offer.awaits_gpus)
     line += "\nthe driver has not listed the GPUs yet. GPU jobs wait until it does";
   if (const std::string& visible = service.options.visible_cards; !visible.empty())
@@ -77,7 +80,7 @@ std::string describe(const peer::Peer& peer, const Service& service) {
         " sudo -u gpl gpl key show | sudo -u gpl gpl key set"
         "\n  echo GPL_WORKER_OPTIONS=--join | sudo tee /etc/default/gpl"
         "\n  sudo systemctl restart gpl-worker";
-  else if (service.new_key)
+  else if (service.new_key || service.was_private)
     line +=
         "\nto add a machine, run here:  gpl key show | ssh HOST gpl key set"
         "\nthen on that machine:        gpl worker --join --detach";
@@ -151,6 +154,7 @@ std::optional<int> serve_once(Service service, Announcement& announcement) {
   if (!opened.ok()) {
     // With it every command would look for a cluster that never was.
     if (service.new_key) std::remove(config::key_file_path(service.folders.configuration).c_str());
+    if (service.was_private) restore_private_queue(service.folders, *service.options.key);
     if (is_run_by_gpl_unit() && peer::find_copy_error(service.folders.state)) {
       announcement.tell(opened.error().message, exit_without_restart);
       return exit_without_restart;

@@ -5,6 +5,7 @@
 #include "gpl/config/job_environment.h"
 #include "gpl/config/key_file.h"
 #include "gpl/config/membership_file.h"
+#include "gpl/config/private_queue.h"
 #include "gpl/config/system_worker.h"
 #include "gpl/core/text.h"
 #include "gpl/jobspec/input_warnings.h"
@@ -170,11 +171,13 @@ Result<Service> make_service_with_key(const cli::ParsedOptions& options, bool le
   Result<Service> service = make_service(options, lends);
   if (!service.ok()) return service;
   const config::Folders& folders = service.value().folders;
+  const bool was_private = config::is_private_queue(folders.state);
   // Without a key, --join is refused below, and the queue must then stay where it is.
   if (!options.has("join") || config::read_key(folders.configuration).value_or(std::nullopt) ||
       config::read_membership(folders.state).value_or(std::nullopt))
     if (Status released = release_private_queue(folders, options.has("join")); !released.ok())
       return released.error();
+  service.value().was_private = was_private && config::has_cluster_peer(folders.state);
   use_host_links(service.value().options);
   if (Status joined = configure_member_peer(service.value().options, service.value().folders);
       !joined.ok())
@@ -184,6 +187,9 @@ Result<Service> make_service_with_key(const cli::ParsedOptions& options, bool le
       find_key(service.value().folders, options.has("join"), service.value().new_key);
   if (!key.ok()) return std::move(key).error();
   service.value().options.key = std::move(key).value();
+  // A command may have created a private queue before it could see the key.
+  if (Status released = release_private_queue(folders, false); !released.ok())
+    return released.error();
   return service;
 }
 

@@ -18,6 +18,7 @@ struct Service {
   bool told_to_end = false;      ///< by a signal, before it served
   bool may_found = true;         ///< else it waits until it has found a cluster
   bool new_key = false;          ///< nobody else can have it
+  bool was_private = false;      ///< it continues the private queue
   std::optional<Error> refusal;  ///< of the cluster that was searched for
 };
 

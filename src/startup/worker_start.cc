@@ -27,6 +27,7 @@
 #include "gpl/posix/privileges.h"
 #include "gpl/probe/device_probe.h"
 #include "gpl/probe/machine.h"
+#include "gpl/startup/private_peer.h"
 #include "startup/ephemeral_join.h"
 #include "startup/scratch_directory.h"
 #include "startup/worker_loop.h"
@@ -150,6 +151,8 @@ int start_worker(const cli::ParsedOptions& options, bool lends) {
                                                          !std::filesystem::is_fifo(log, ignored) &&
                                                          !open_log_file(service.value()).valid()) {
     cli::complain(posix::io_error("cannot open log file " + log).message);
+    if (service.value().was_private)
+      restore_private_queue(service.value().folders, *service.value().options.key);
     if (service.value().new_key)
       std::remove(config::key_file_path(service.value().folders.configuration).c_str());
     return exit_no_service;

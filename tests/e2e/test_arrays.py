@@ -372,5 +372,5 @@ def test_no_task_begins_because_the_one_before_it_is_cancelled(queue):
 
 
 def test_a_folder_for_the_output_is_not_passed_over_without_a_peer(run):
-    done = run("run", "--output-dir", "logs", "--", "echo", "x")
+    done = run("run", "--local", "--output-dir", "logs", "--", "echo", "x")
     assert (done.returncode, done.stdout) == (2, b"") and b"--output-dir" in done.stderr

@@ -6,6 +6,7 @@ import signal
 import pytest
 from capabilities import needs, require
 from conftest import NOBODY, as_nobody, lines
+from empty_servers import provide
 
 
 def said(done):
@@ -73,7 +74,8 @@ def test_wrong_options_of_nodes_are_refused_with_a_word(run, words):
     ["--retries", "1"], ["--on-loss", "wait"], ["--priority", "1"], ["--after", "1"], ["--allow-pending"],
     ["--nodes", "2"], ["--array", "0-9"], ["--each-line", "/etc/passwd"],
 ])
-def test_options_that_need_a_cluster_are_refused_without_one(run, words):
+def test_options_that_need_a_cluster_are_refused_on_a_login_node(run, words):
+    provide(run.bin, sbatch="echo slurm 23.11.4")
     done = run("run", *words, "--", "touch", str(run.base / "ran"))
     assert done.returncode == 2
     assert words[0] in said(done) and "gpl worker" in said(done)

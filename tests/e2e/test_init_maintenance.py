@@ -2,7 +2,7 @@
 import json
 
 import pytest
-from conftest import eventually
+from conftest import NOBODY, eventually
 from empty_servers import ALL, empty_servers, files_of_gpl, give_program, init, provide, switch_off
 from members import ok, refused
 
@@ -31,6 +31,22 @@ def test_an_upgrade_restarts_each_server_while_jobs_run(lab):
         (each.home / "gate").touch()
     ok(laptop, "wait", *jobs)
     assert json.loads(ok(laptop, "status", "--json", "last"))["jobs"][0]["job"] == int(jobs[-1])
+
+
+def test_private_queues_block_neither_the_setup_nor_a_forced_removal(gpl):
+    with empty_servers(gpl, 2) as (laptop, *servers):
+        for machine in (laptop, *servers):
+            provide(machine.bin, sbatch="exit 1")
+            if machine is not laptop:
+                machine.command("install", "-D", "-o", NOBODY, gpl, machine.program, check=True)
+                machine.command("chown", "-R", NOBODY, machine.home, check=True)
+            ok(machine, "wait", ok(machine, "submit", "--", "hostname"))
+        assert "pass --peers private://" in init(laptop, *TWO)
+        assert ok(laptop, "logs", "1") == "lab1"
+        assert [ok(each, "logs", "--peers", "private://", "1") for each in (laptop, servers[1])] == ["laptop", "lab2"]
+        assert "has a private queue here" in init(laptop, "--remove", "ssh://lab2", code=1)
+        init(laptop, "--remove", "--force", "ssh://lab2")
+        assert files_of_gpl(servers[1]) == [servers[1].program]
 
 
 def test_an_upgrade_keeps_a_gpl_that_a_binary_cannot_replace(lab):
@@ -71,7 +87,7 @@ def test_an_interrupted_upgrade_and_removal_can_be_repeated(lab):
     assert init(laptop, "--upgrade").count("upgraded lab") == 2
     ok(lab1, "__service", "prepare-removal")
     ok(lab1, "leave")
-    assert "counts you as another user" in init(laptop, "--remove", "ssh://lab1")
+    init(laptop, "--remove", "ssh://lab1")
     assert files_of_gpl(lab1) == []
 
 

@@ -61,5 +61,5 @@ def test_a_notification_moves_to_another_machine_if_its_own_is_draining(gpl):
 def test_without_a_cluster_the_option_is_refused_and_the_default_is_ignored(run):
     run.write_config('notify = "false"\n')
     assert run("run", "--", "true").returncode == 0
-    done = run("run", "--notify", "true", "--", "true")
+    done = run("run", "--local", "--notify", "true", "--", "true")
     assert done.returncode == 2 and b"--notify needs a cluster" in done.stderr

@@ -137,7 +137,12 @@ def test_numbers_names_and_last_find_both_local_runs_and_jobs(run):
     assert "the later local run L5 is not in the queue" in run("logs", "last").stderr.decode()
     assert fetched("last") == "e"
     make("f")
+    for word in ("last", "train"):
+        assert "means local run L6" in run("submit", "--data", f"{word}:x", "--", "true").stderr.decode()
     assert fetched("train") == "f"
+    ok(run, "wait", ok(run, "submit", "--name", "prepare", "--", "true"))
+    run("run", "--name", "prepare", "--", "false")
+    assert run("submit", "--after", "prepare", "--", "true").returncode == 2
     assert run("get", "99").returncode != 0
 
 
@@ -174,6 +179,23 @@ def test_no_queue_starts_where_work_belongs_elsewhere(run, case):
     assert not list(run.state.glob("gpl/*/peer/private"))
 
 
+def test_a_queue_neither_outranks_a_configured_cluster_nor_is_left_in_its_place(run):
+    job = ok(run, "submit", "--", "echo", "kept")
+    ok(run, "wait", job)
+    run.write_config('peers = ["127.0.0.1:9"]\n')
+    assert [run(*words).returncode for words in (("submit", "--", "true"), ("leave",))] == [125, 125]
+    assert ok(run, "logs", *PRIVATE, job) == "kept"
+    assert b"deleted the private queue" in run("leave", env={"GPL_PEERS": "private://"}).stderr
+
+
+def test_a_worker_that_cannot_start_leaves_the_queue_private(run):
+    ok(run, "wait", ok(run, "submit", "--", "true"))
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        assert run("worker", "--detach", "--listen", f"127.0.0.1:{taken.getsockname()[1]}").returncode == 1
+    assert not (run.config / "gpl/cluster.key").exists()
+    assert ok(run, "submit", "--", "true") == "2"
+
+
 def test_top_shows_the_gpus_without_a_worker(run):
     FakeGpus(run, 2)
     assert ok(run, "top").count("RTX 4090") == 2
@@ -184,7 +206,7 @@ def test_a_worker_continues_the_queue_while_a_job_runs(run):
     earlier = ok(run, "submit", "--", "echo", "earlier")
     running = ok(run, "submit", "--", "sh", "-c", f"echo began; until [ -e {gate} ]; do sleep 0.05; done; gpl status -q")
     eventually(lambda: ok(run, "logs", running) == "began")
-    assert "becomes an ordinary cluster" in run("worker", "--detach").stderr.decode()
+    assert "is now an ordinary cluster" in run("worker", "--detach").stderr.decode()
     gate.touch()
     ok(run, "wait", running)
     assert ok(run, "logs", earlier) == "earlier"
@@ -199,11 +221,14 @@ def test_joining_a_cluster_keeps_the_queue(gpl):
         lab1.work_on()
         ok(lab2, "wait", ok(lab2, "submit", "--", "sh", "-c", "echo log; echo weights > model"))
         held = ok(lab2, "submit", "--allow-pending", "--on", "absent", "--", "true")
+        web = lab2.start("web", "--port", "0", stderr=subprocess.STDOUT)
+        next(line for line in web.stdout if b"http://" in line)
         lab2.take_key(lab1)
         assert ok(lab2, "run", "--", "hostname") == "lab1"
         assert "has 1 unfinished job" in lab2("worker", "--join", "--detach").stderr.decode()
         ok(lab2, "cancel", *PRIVATE, held)
         assert "pass --peers private://" in lab2("worker", "--join", "--detach").stderr.decode()
+        assert b"was moved or deleted" in web.communicate(timeout=60)[0], "it must not show the other cluster"
         assert ok(lab2, "run", "--on", "lab2", "--", "hostname") == "lab2"
         assert ok(lab2, "logs", *PRIVATE, "1") == "log"
         ok(lab2, "get", *PRIVATE, "1")

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "commands.h"
+#include "gpl/client/private_queue.h"
 #include "gpl/client/run_folders.h"
 #include "gpl/client/salvaged_runs.h"
 #include "gpl/config/private_queue.h"
@@ -13,6 +14,7 @@
 #include "gpl/core/text.h"
 #include "gpl/posix/file.h"
 #include "gpl/startup/enrolment.h"
+#include "gpl/startup/private_peer.h"
 
 namespace gpl::cmd {
 namespace {
@@ -40,6 +42,7 @@ lose data. On the cluster's last machine, it also fails while jobs are queued.
 To stop the worker and keep its data, use 'gpl worker stop'.
 
 On a device without a worker, this removes the credentials of 'gpl join'.
+Without a cluster, it deletes the private queue.
 )";
 
 constexpr useconds_t look_every_us = 50'000;
@@ -115,13 +118,19 @@ std::string worker_state_directory(const config::Folders& own) {
       .path;
 }
 
+bool uses_cluster(const config::Folders& folders) {
+  return !client::preferred_cluster(folders).empty() || config::uses_system_worker(folders) ||
+         !own_configuration(folders).value_or({}).meeting.ssh_peers.empty();
+}
+
 int leave(Call& call) {
   const ParsedOptions& options = call.options;
   const client::Voice& voice = call.voice;
   Result<config::Folders> folders = own_folders();
   if (!folders.ok()) return complain_of(folders.error(), 125);
+  const bool names_queue = cluster_choice(options).peers == config::private_queue_url;
   if (const std::string& own = folders.value().state;
-      is_there(config::membership_path(own)) && !config::has_cluster_peer(own)) {
+      !names_queue && is_there(config::membership_path(own)) && !config::has_cluster_peer(own)) {
     Status removed =
         config::is_private_queue(own) ? success() : posix::remove_tree_at(AT_FDCWD, own + "/peer");
     if (removed.ok()) removed = startup::remove_membership(own, false);
@@ -133,11 +142,17 @@ int leave(Call& call) {
   }
   client::ClusterChoice choice = cluster_choice(options);
   choice.only_here = true;
-  if (config::find_private_queue(folders.value().state) == folders.value().state)
-    choice.queue = client::QueueUse::if_present;
-  else if (choice.peers == config::private_queue_url)
-    return usage_error("leave",
-                       "to delete the jobs of the private queue, use 'gpl forget --everything'");
+  const bool is_private = config::is_private_queue(folders.value().state);
+  if (const auto queue = config::find_private_queue(folders.value().state);
+      names_queue && queue != folders.value().state)
+    return usage_error("leave", queue ? "to remove the private queue, delete " + *queue
+                                      : "you have no private queue on this machine");
+  if (is_private && !names_queue && uses_cluster(folders.value()))
+    return complain_of({Code::not_found,
+                        "this machine is not in a cluster. To delete its private "
+                        "queue, run 'GPL_PEERS=private:// gpl leave'"},
+                       125);
+  if (is_private) choice.queue = client::QueueUse::if_present;
   Result<std::unique_ptr<client::Session>> session =
       client::need_cluster(choice, folders.value(), voice);
   if (!session.ok()) return complain_of(session.error(), 125);
@@ -152,6 +167,9 @@ int leave(Call& call) {
   }
   const std::string worker_state = worker_state_directory(folders.value());
   const std::vector<client::SalvagedRun> earlier = client::list_salvaged_runs(worker_state);
+  // Another command must not start the next peer while this one deletes its data.
+  const Result<posix::Fd> lock = is_private ? startup::lock_private_queue(state) : posix::Fd();
+  if (!lock.ok()) return complain_of(lock.error(), 1);
   const Status done =
       ask_to_leave(*session.value(), {options.has("end-jobs"), options.has("force")}, voice);
   if (!done.ok()) return complain_of_answer(done.error(), *session.value());
@@ -164,9 +182,10 @@ int leave(Call& call) {
     return 1;
   }
   voice.say(
-      "this machine has left its cluster. Deleted its copy of the queue and its job records, logs "
-      "and " +
-      std::string(has_kept ? "other " : "") + "output files" +
+      std::string(is_private
+                      ? "deleted the private queue, with"
+                      : "this machine has left its cluster. Deleted its copy of the queue and") +
+      " its job records, logs and " + std::string(has_kept ? "other " : "") + "output files" +
       (paths.empty() ? std::string() : " (" + state + ")"));
   return 0;
 }

@@ -100,7 +100,7 @@ Status choose_from_both(Call& call, const config::Folders& folders, const std::s
     }
     std::vector<Error> missing;
     scope.missing = &missing;
-    scope.includes_local_runs = true;
+    scope.on_later_run = client::JobScope::OnLaterRun::ignore;
     auto found = client::choose_jobs(*call.session, {word}, scope);
     if (!found.ok() && (runs.empty() || !call.session->connected())) return found.error();
     if (missing.size() > runs.size()) return missing.back();
@@ -114,6 +114,9 @@ Status choose_from_both(Call& call, const config::Folders& folders, const std::s
                                       ". Select one by its number"};
     runs.back().job > jobs.back().job.id ? jobs.clear() : runs.clear();
   }
+  // The later run may have left no files, or have delivered them all.
+  if (means_newest && !jobs.empty())
+    (void)client::check_later_run(*call.session, word, jobs.back().job.id, {});
   for (client::ChosenJob& job : jobs)
     if (std::ranges::none_of(meant.jobs, [&](const client::ChosenJob& each) {
           return each.job.id == job.job.id && each.tasks == job.tasks;

@@ -271,7 +271,8 @@ int show_status(Call& call) {
   if (session.value() == nullptr) {
     complain(
         "this machine is not in a cluster. Create one with 'gpl worker --detach', or join one with "
-        "'gpl key set' and 'gpl worker --join --detach'");
+        "'gpl key set' and 'gpl worker --join --detach'. For a queue of your own, just run 'gpl "
+        "submit'");
     return 1;
   }
   if (asks_for_state(options) || options.has("name") || options.has("since") ||

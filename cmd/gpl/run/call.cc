@@ -140,8 +140,7 @@ int make_calls(Call& call, const char* form, std::vector<std::string> arguments,
   const Result<jobspec::Surroundings> around = jobspec::look_around();
   if (!around.ok()) return complain_of(around.error(), exit_failed);
   const auto& [folders, configuration, here] = around.value();
-  const client::QueueUse queue =
-      jobspec::call_needs_queue(call.options) ? client::QueueUse::create : client::QueueUse::never;
+  const client::QueueUse queue = jobspec::queue_use_of(call.options);
   const auto session =
       client::find_cluster(cluster_choice(call.options, queue), folders, call.voice);
   if (!session.ok()) return complain_of(session.error(), exit_failed);

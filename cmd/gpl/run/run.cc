@@ -316,9 +316,8 @@ int run(Call& call) {
                           std::ranges::all_of(asked.data, [](const client::DataWish& wish) {
                             return wish.job.empty();
                           });
-  const client::QueueUse queue = jobspec::needs_queue(asked) && !lists_grid
-                                     ? client::QueueUse::create
-                                     : client::QueueUse::never;
+  const client::QueueUse queue =
+      lists_grid ? client::QueueUse::never : jobspec::queue_use_of(asked);
   const Result<std::unique_ptr<client::Session>> found =
       client::find_cluster(cluster_choice(asked.options, queue), folders, voice);
   if (!found.ok()) return complain_of(found.error(), exit_failed);

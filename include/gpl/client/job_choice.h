@@ -70,8 +70,13 @@ struct JobScope {
   bool records = false;  ///< with `details`: also packages and GPUs, for provenance.h
   /// For destructive commands: a name that several ended jobs share does not mean the newest.
   bool needs_unique_name = false;
-  bool includes_local_runs = false;  ///< the caller compares the private queue's jobs with them
+  /// What to do if `last` or a name means a job of the private queue, but a local run is newer.
+  enum class OnLaterRun { warn, refuse, ignore };
+  OnLaterRun on_later_run = OnLaterRun::warn;
 };
+
+/// Applies JobScope::on_later_run to the job that `word` has selected.
+Status check_later_run(Session& session, const std::string& word, JobId job, const JobScope& scope);
 
 /// The questions for a selector. A number names a job whosever it is.
 std::vector<wire::JobQuery> queries_of(const JobSelector& selector, const JobScope& scope);

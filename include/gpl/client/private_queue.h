@@ -10,6 +10,10 @@
 /// The client's side of the private queue. See docs/internals/private-queue.md.
 namespace gpl::client {
 
+/// Returns why new work belongs to a cluster that the search has not tried, or "". It then goes to
+/// the private queue only if the user names that. The text follows "because".
+std::string preferred_cluster(const config::Folders& folders);
+
 /// Returns why this process must not create a private queue although it has found no cluster, or
 /// "". The text follows "because".
 std::string private_queue_obstacle(const config::Folders& folders);

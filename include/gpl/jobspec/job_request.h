@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "gpl/cli/option_table.h"
+#include "gpl/client/cluster.h"
 #include "gpl/client/submission.h"
 #include "gpl/client/taken_files.h"
 #include "gpl/config/configuration.h"
@@ -92,10 +93,11 @@ Result<JobRequest> read_job_request(const std::string& command,
 /// The first thing asked for that makes no sense without a cluster, as a person wrote it
 /// ("--retries"); "" when there is none.
 std::string needing_cluster(const JobRequest& asked);
-/// Whether the job needs a queue even without the project's defaults for one.
-bool needs_queue(const JobRequest& asked);
+/// Whether the job uses the private queue if there is no cluster. A project's defaults do not
+/// count.
+client::QueueUse queue_use_of(const JobRequest& asked);
 /// The same for the options of `gpl call` or `gpl map`, without reading any file that they name.
-bool call_needs_queue(const cli::ParsedOptions& options);
+client::QueueUse queue_use_of(const cli::ParsedOptions& options);
 /// The names of the options that need a queue.
 std::vector<std::string> queue_options();
 

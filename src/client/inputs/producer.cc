@@ -45,7 +45,8 @@ Result<std::optional<ChosenJob>> find_producer(Session& session, const JobDescri
   const std::string path =
       stored_path(std::filesystem::path(wish.path).lexically_normal().native());
   for (std::string selector = wish.job;;) {
-    Result<ChosenJob> chosen = choose_job(session, selector, {});
+    Result<ChosenJob> chosen =
+        choose_job(session, selector, {.on_later_run = JobScope::OnLaterRun::refuse});
     if (!chosen.ok() && chosen.error().code == Code::invalid)
       return Error{Code::not_found, "there is no such local path, and " + chosen.error().message};
     if (!chosen.ok()) return chosen.error();
@@ -88,7 +89,8 @@ Status resolve_dependencies(Session& session, std::vector<Dependency>& after,
       continue;
     }
     const std::string name = next != names.end() ? *next++ : "last";
-    const Result<std::vector<ChosenJob>> jobs = choose_jobs(session, {name}, {});
+    const Result<std::vector<ChosenJob>> jobs =
+        choose_jobs(session, {name}, {.on_later_run = JobScope::OnLaterRun::refuse});
     const std::string option = "--after " + printable(name) + ": ";
     if (!jobs.ok()) return Error{jobs.error().code, option + jobs.error().message};
     for (const auto& [job, tasks] : jobs.value()) {

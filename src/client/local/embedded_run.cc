@@ -35,6 +35,7 @@
 #include "gpl/client/run_folders.h"
 #include "gpl/client/taken_files.h"
 #include "gpl/config/job_environment.h"
+#include "gpl/config/private_queue.h"
 #include "gpl/config/runtime_choice.h"
 #include "gpl/core/scheduler.h"
 #include "gpl/posix/clock.h"
@@ -507,6 +508,10 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
   const std::string temp_folder = attempt::TempFolder::plan();
   if (ready.ok()) {
     order.job = place.run().job;
+    // An older job of the private queue must not silently stand for this name.
+    if (const JobSpec& spec = order.description.spec;
+        !spec.name.empty() && !spec.calls && config::find_private_queue(state_folder))
+      runs.value().record_name(spec.name, order.job);
     order.description.spec.env = request.job.spec.env;
     order.description.spec.layout = request.job.spec.layout;
     // scontrol must not take this run's number for that of a job in the cluster.

@@ -28,6 +28,7 @@ namespace {
 
 constexpr std::int64_t minute_ms = 60'000;
 constexpr std::int64_t hour_ms = 60 * minute_ms;
+constexpr std::size_t max_names_bytes = std::size_t{4} << 20U;
 
 std::int64_t changed_ms(int folder, const char* name) {
   struct stat status;
@@ -168,6 +169,32 @@ std::optional<JobId> RunFolders::reserve_for_queue(JobId next) {
   if (number.value().value != last_reserved_.value + 1) above_runs_ = number.value();
   last_reserved_ = number.value();
   return above_runs_;
+}
+
+/// The file `names` has lines of a name in hex and a number, the newest last.
+void RunFolders::record_name(const std::string& name, JobId job) const {
+  constexpr std::size_t max_names = 1000;
+  const Result<posix::Fd> lock = posix::open_folder(path_);
+  if (!lock.ok() || ::flock(lock.value().get(), LOCK_EX) != 0) return;
+  const std::string text =
+      posix::read_file_at(folder_.get(), "names", max_names_bytes).value_or("");
+  const std::string key = hex_of_bytes(name) + " ";
+  std::vector<std::string> lines;
+  for (const std::string_view line : split(text, '\n'))
+    if (!line.empty() && !line.starts_with(key)) lines.emplace_back(line);
+  if (lines.size() >= max_names) lines.erase(lines.begin());
+  lines.push_back(key + std::to_string(job.value));
+  (void)posix::replace_file_at(folder_.get(), "names", joined(lines, "\n"));
+}
+
+std::optional<JobId> RunFolders::newest_named(const std::string& name) const {
+  const std::string text =
+      posix::read_file_at(folder_.get(), "names", max_names_bytes).value_or("");
+  const std::string key = hex_of_bytes(name) + " ";
+  for (const std::string_view line : split(text, '\n'))
+    if (line.starts_with(key))
+      return JobId{number_in<std::uint64_t>(line.substr(key.size())).value_or(0)};
+  return std::nullopt;
 }
 
 JobId RunFolders::last_number() const {

@@ -454,6 +454,7 @@ Result<std::unique_ptr<Session>> find_cluster(const ClusterChoice& choice,
   }
   Found found = Search(chosen, folders, voice).find();
   if (!found.ok() || found.value() != nullptr || choice.queue == QueueUse::never) return found;
+  if (choice.queue == QueueUse::create && !preferred_cluster(folders).empty()) return found;
   return open_private_queue(folders, choice.queue == QueueUse::create, voice);
 }
 

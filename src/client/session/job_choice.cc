@@ -44,16 +44,17 @@ std::vector<std::optional<TaskRange>> tasks_chosen(const JobSelector& selector, 
 }
 
 /// Local runs and the private queue take their numbers from one counter.
-void warn_of_later_run(Session& session, JobId last) {
+std::optional<JobId> find_later_run(Session& session, const std::string& word, JobId job) {
   const Result<config::Folders> folders = config::user_folders();
   const auto runs = folders.ok() ? RunFolders::open(folders.value().state) : folders.error();
   const JobId newest = runs.ok() ? runs.value().last_number() : JobId{};
-  if (newest <= last) return;
-  if (const auto found = list_jobs(session, ask_about(newest).queries, false);
-      found.ok() && found.value().empty())
-    Voice(false).complain("warning: 'last' means " + name_of_job(last) +
-                          " here, because the later local run " + local_name(newest) +
-                          " is not in the queue");
+  if (newest <= job) return std::nullopt;
+  if (word != "last") {
+    const std::optional<JobId> named = runs.value().newest_named(word);
+    return named > job ? named : std::nullopt;
+  }
+  const auto found = list_jobs(session, ask_about(newest).queries, false);
+  return found.ok() && found.value().empty() ? std::optional(newest) : std::nullopt;
 }
 
 /// For the words that are single job numbers, as a shell's expansion gives them.
@@ -71,6 +72,24 @@ void prefetch_listings(Session& session, std::span<const std::string> words,
 
 bool is_job_name(const std::string& word) {
   return !parse_job_selector(word).ok() && word.find_first_not_of("0123456789,.-L") != word.npos;
+}
+
+Status check_later_run(Session& session, const std::string& word, JobId job,
+                       const JobScope& scope) {
+  using OnLaterRun = JobScope::OnLaterRun;
+  if (!session.is_private_queue() || scope.on_later_run == OnLaterRun::ignore ||
+      (word != "last" && !is_job_name(word)))
+    return success();
+  const std::optional<JobId> later = find_later_run(session, word, job);
+  if (!later) return success();
+  if (scope.on_later_run == OnLaterRun::refuse)
+    return Error{Code::invalid, in_quotes(word) + " means local run " + local_name(*later) +
+                                    ", which is not in the queue. To use " + name_of_job(job) +
+                                    " instead, give its number"};
+  Voice(false).complain("warning: " + in_quotes(word) + " means " + name_of_job(job) +
+                        " here, because the later local run " + local_name(*later) +
+                        " is not in the queue");
+  return success();
 }
 
 std::uint64_t count_to_run_again(const wire::JobSummary& job) {
@@ -243,9 +262,9 @@ Result<std::vector<ChosenJob>> choose_jobs(Session& session, const std::vector<s
     Result<std::vector<wire::JobSummary>> jobs = list_jobs(
         session, queries_of(selector.value(), scope), scope.details || names_tasks, scope.records);
     if (!jobs.ok()) return std::move(jobs).error();
-    if (selector.value().kind == JobSelector::Kind::last && session.is_private_queue() &&
-        !scope.includes_local_runs && !jobs.value().empty())
-      warn_of_later_run(session, jobs.value().back().id);
+    if (!jobs.value().empty())
+      if (Status own = check_later_run(session, word, jobs.value().back().id, scope); !own.ok())
+        return own.error();
     const std::size_t missed = missing.size();
     // Of a range those that there are; one that was named by its number has to be there.
     for (const JobSelector::Range& range : selector.value().ranges)
@@ -257,6 +276,9 @@ Result<std::vector<ChosenJob>> choose_jobs(Session& session, const std::vector<s
       if (selector.value().kind != JobSelector::Kind::numbers)
         missing.back().message += other_route_hint(session, "");
     }
+    if (missing.size() > missed && selector.value().kind == JobSelector::Kind::numbers &&
+        session.is_private_queue())
+      missing.back().message += other_route_hint(session, "");
     if (scope.missing == nullptr && !missing.empty()) return missing.front();
     for (wire::JobSummary& job : jobs.value()) {
       const auto ranges = tasks_chosen(selector.value(), job.id);

@@ -109,6 +109,9 @@ Error unknown_job_name(Session& session, const std::string& name) {
 
 std::string other_route_hint(Session& session, const std::string& name) {
   constexpr FeatureLevel filter_level = 3;
+  if (session.is_private_queue())
+    return "\na plain 'gpl run' is a local run, which is not in the queue. 'gpl history' lists "
+           "those";
   if ((!session.ssh() && !session.proof()) || session.level() < filter_level) return "";
   wire::JobFilter filter;
   filter.text = name;

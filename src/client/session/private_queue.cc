@@ -59,14 +59,18 @@ Result<bool> start_private_peer(bool may_create) {
 
 }  // namespace
 
-std::string private_queue_obstacle(const config::Folders& folders) {
-  if (is_inside_job()) return "this command runs inside a job";
+std::string preferred_cluster(const config::Folders& folders) {
   if (config::system_worker_access() == config::SystemWorkerAccess::denied)
     return "this machine has a system worker";
   for (const std::string& file :
        {config::key_file_path(folders.configuration), config::membership_path(folders.state)})
     if (::access(file.c_str(), F_OK) == 0) return "this machine has joined a cluster";
-  if (!configuration_or_default(folders).meeting.peers.empty()) return "gpl.toml lists peers";
+  return configuration_or_default(folders).meeting.peers.empty() ? "" : "gpl.toml lists peers";
+}
+
+std::string private_queue_obstacle(const config::Folders& folders) {
+  if (is_inside_job()) return "this command runs inside a job";
+  if (std::string cluster = preferred_cluster(folders); !cluster.empty()) return cluster;
   return is_slurm_site() ? "Slurm manages this machine" : "";
 }
 
@@ -82,10 +86,16 @@ Result<std::unique_ptr<Session>> open_private_queue(const config::Folders& folde
   place.sockets = {std::move(socket).value()};
   place.start_peer = [state = folders.state, directory, &voice, creates = !found,
                       announces = may_create]() mutable -> Result<bool> {
-    // Meanwhile the queue may have been deleted, or have become an ordinary peer.
-    if (is_inside_job() || (!creates && config::find_private_queue(state) != directory))
-      return false;
-    Result<bool> started = start_private_peer(std::exchange(creates, false));
+    // Its socket would lead to the worker that has taken its place.
+    const auto is_gone = [&] {
+      return config::find_private_queue(state) != directory &&
+             (config::find_private_queue(state) || !config::has_cluster_peer(state));
+    };
+    Result<bool> started = is_inside_job() || (!creates && is_gone())
+                               ? Result(false)
+                               : start_private_peer(std::exchange(creates, false));
+    if (started.ok() && is_gone())
+      return Error{Code::not_found, "the private queue was moved or deleted meanwhile"};
     if (started.ok() && started.value() && std::exchange(announces, false))
       voice.say("started a private queue on this machine. It exits when idle, and keeps its jobs");
     return started;
