@@ -20,6 +20,7 @@
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/file_system.h"
+#include "gpl/posix/spawn.h"
 #include "startup/worker_loop.h"
 #include "startup/worker_process.h"
 
@@ -146,6 +147,7 @@ Result<int> start_under_lock(const config::Folders& folders, bool may_create) {
   const int exit_code = detach(service.value().log_path, [&](Announcement& announcement) {
     is_peer = true;
     lock.value().reset();
+    posix::set_process_title("gpl-queue");
     return serve_once(service.value(), announcement).value_or(0);
   });
   return is_peer || exit_code != 0 ? exit_code : cli::print("started\n");

@@ -2,6 +2,7 @@
 import contextlib
 import json
 import os
+import pathlib
 import re
 import signal
 import socket
@@ -55,6 +56,7 @@ def test_an_array_starts_a_queue_without_a_port_or_a_key(run):
     assert (done.returncode, done.stderr.decode().count(STARTED)) == (0, 1)
     assert sorted(re.findall(r"\d$", done.stdout.decode(), re.MULTILINE)) == ["0", "1"]
     assert f"pid={peer_of(run)}," not in subprocess.check_output(["ss", "-Hlntup"], text=True)
+    assert pathlib.Path(f"/proc/{peer_of(run)}/comm").read_text() == "gpl-queue\n"
     assert not (run.config / "gpl/cluster.key").exists()
     assert sum(path.lstat().st_blocks * 512 for path in run.state.rglob("*")) < 2_000_000
     assert run("submit", "--", "true").stderr == b""
@@ -122,7 +124,8 @@ def test_each_job_has_the_path_and_cards_of_its_own_shell(run):
 
 def test_numbers_names_and_last_find_both_local_runs_and_jobs(run):
     def make(text, *options):
-        return json.loads(ok(run, "run", "--json", "--name", "train", *options, "--", "sh", "-c", f"echo {text} > x"))["job"]
+        report = ok(run, "run", "--json", "--name", "train", *options, "--", "sh", "-c", f"echo {text} > x")
+        return json.loads(report)["job"]
 
     def fetched(word):
         ok(run, "get", "--force", str(word))
@@ -204,7 +207,8 @@ def test_top_shows_the_gpus_without_a_worker(run):
 def test_a_worker_continues_the_queue_while_a_job_runs(run):
     gate = run.base / "gate"
     earlier = ok(run, "submit", "--", "echo", "earlier")
-    running = ok(run, "submit", "--", "sh", "-c", f"echo began; until [ -e {gate} ]; do sleep 0.05; done; gpl status -q")
+    running = ok(run, "submit", "--", "sh", "-c",
+                 f"echo began; until [ -e {gate} ]; do sleep 0.05; done; gpl status -q")
     eventually(lambda: ok(run, "logs", running) == "began")
     assert "is now an ordinary cluster" in run("worker", "--detach").stderr.decode()
     gate.touch()
@@ -239,7 +243,8 @@ def test_joining_a_cluster_keeps_the_queue(gpl):
 def test_the_commands_of_the_readme_work_in_order_with_nothing_set_up(run):
     (run.config / "gpl/gpl.toml").unlink()
     (run.config / "gpl").rmdir()
-    for name, text in {"transcode.sh": "mkdir out; touch out/a.mp4", "score.sh": "mkdir scores; touch scores/$GPL_TASK_ID",
+    for name, text in {"transcode.sh": "mkdir out; touch out/a.mp4",
+                       "score.sh": "mkdir scores; touch scores/$GPL_TASK_ID",
                        "rates.txt": "1\n2", "train.sh": "mkdir models; touch models/$1", "a.txt": "5", "b.txt": "7",
                        "prepare.sh": "echo 1 > clean.csv", "report.sh": "wc -l < clean.csv > report.txt",
                        "stats.py": "def mean(path, scale=1): return float(open(path).readline()) * scale"}.items():
