@@ -46,7 +46,7 @@ Result<PeerId> enrol_this_machine(const config::Folders& folders,
   if (!request.ok()) return request.error();
   std::vector<net::PeerAddress>& addresses = proof.value()->machines->addresses;
   std::ranges::copy(seeds, std::back_inserter(addresses));
-  std::ranges::stable_partition(addresses, net::is_ssh_link);
+  std::stable_partition(addresses.begin(), addresses.end(), net::is_ssh_link);
   const client::Voice voice(false);
   const auto session = client::connect_with(*proof.value(), {}, folders, voice);
   if (!session.ok())

@@ -90,8 +90,7 @@ def test_init_repairs_a_restarted_container(gpl):
                       check=True)
         map_port(lab1, 40001, 22)
         settings = laptop.base / "ssh/config"
-        settings.write_text(settings.read_text().replace("Host lab1\n", "Host lab1\nPort 40001\nStrictHostKeyChecking no\n")
-                            .replace("StrictHostKeyChecking yes\n", ""))
+        settings.write_text("Host lab1\nPort 40001\nStrictHostKeyChecking no\nHost *\n" + settings.read_text())
         assert "restarting the worker on lab2 with new addresses" in init(laptop)
         assert ok(laptop, "run", "--on", "lab2", "--", "hostname") == "lab2"
 

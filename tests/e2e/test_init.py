@@ -75,19 +75,19 @@ def test_devices_shows_other_machines(laptop):
         refused(laptop, "devices", *words, code=2)
 
 
-def test_a_job_of_another_route_is_named_but_not_selected(laptop):
-    assert "was submitted as ana@lab1" in refused(laptop, "cancel", "--peers", "ssh://lab2", "gpl-init", code=2)
+def test_a_job_of_another_device_is_named_but_not_selected(laptop):
+    other = {"XDG_STATE_HOME": str(laptop.state / "other"), "GPL_PEERS": "ssh://lab2"}
+    assert "was submitted as ana@lab1" in refused(laptop, "cancel", "gpl-init", code=2, env=other)
 
 
 def test_a_laptop_with_a_key_keeps_its_identity(lab, laptop):
     ok(laptop, "key", "set", input=ok(lab[1], "key", "derive", "client").encode())
     settings = f'peers = ["{lab[1].host.v4}"]\n'
     laptop.settings.write_text(settings)
-    job = ok(laptop, "submit", "--", "true")
     init(laptop, "ssh://lab1")
     assert laptop.settings.read_text() == settings
-    message = laptop("logs", "--peers", "ssh://lab3", "last").stderr.decode()
-    assert f"job {job} was submitted as nobody@laptop" in message
+    job = ok(laptop, "submit", "--", "true")
+    assert ok(laptop, "status", "--peers", "ssh://lab3", "last").startswith(f"job {job}:")
     laptop.settings.with_name("cluster.key").unlink()
 
 

@@ -34,7 +34,8 @@ def test_files_pass_through_the_links_in_both_directions(three):
 def test_the_key_of_a_link_can_do_nothing_else(three):
     _, lab1, lab2, _ = three
     [key] = lab2.state.glob("gpl/*/links/key")
-    ssh = (SSH, "-F/dev/null", "-i", key, "-oStrictHostKeyChecking=no", "-oUserKnownHostsFile=/dev/null", "-oBatchMode=yes")
+    ssh = (SSH, "-F/dev/null", "-i", key, "-oStrictHostKeyChecking=no", "-oUserKnownHostsFile=/dev/null",
+           "-oBatchMode=yes")
     login = f"ana@{lab1.host.v4}"
     assert lab2.command(*ssh, login, f"touch {lab1.home}/ran").returncode == 0
     assert not (lab1.home / "ran").exists()
