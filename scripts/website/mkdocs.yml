@@ -72,6 +72,7 @@ nav:
       - docs/internals/scheduler.md
       - docs/internals/peer.md
       - docs/internals/keeper.md
+      - docs/internals/private-queue.md
       - docs/internals/helper.md
       - docs/internals/leases.md
       - docs/internals/networking.md
