@@ -7,7 +7,7 @@
 
 namespace gpl::peer {
 
-/// What the newest 100,000 jobs show about one client machine.
+/// The names and logins of one client machine, taken from the newest 100,000 jobs.
 struct DeviceHistory {
   std::string person;          ///< `person_of` its newest job, or ""
   std::set<Submitter> logins;  ///< those that it has used through ssh, without the device
