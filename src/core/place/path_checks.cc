@@ -29,7 +29,7 @@ static std::uint64_t digest_of_paths(const JobRecord& job) {
 }
 
 JobsByPaths paths_to_check(const ClusterState& state, PeerId peer, Instant now) {
-  constexpr std::size_t max_examined_jobs = 4096;
+  constexpr std::size_t max_checked_jobs = 4096;
   constexpr std::size_t max_checks = 64;
   const auto is_stoppable = [&](AttemptId id) {
     return state.preemptible_assignments().contains(id) ||
@@ -41,7 +41,7 @@ JobsByPaths paths_to_check(const ClusterState& state, PeerId peer, Instant now) 
   const bool may_get_stoppable = state.queues().rbegin()->first.is_preemptible;
   if (!may_get_stoppable && std::ranges::none_of(state.placed_on(peer), is_stoppable)) return jobs;
   const PeerView idle = emptied(state.view_of(peer));
-  for (const JobId id : queue_order(state, now, max_examined_jobs)) {
+  for (const JobId id : queue_order(state, now, max_checked_jobs)) {
     const JobRecord& job = *state.find_job(id);
     if (!needs_files_on_worker(job.description->spec) || *job.description->preemptible) continue;
     if (const std::uint64_t digest = digest_of_paths(job);
