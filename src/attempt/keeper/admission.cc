@@ -160,7 +160,7 @@ void Admission::admit(Queued::node_type entry) {
       return journal.make_room_for_output(max_packed_record_bytes);
     });
   begun.follow(entry.mapped().followed, 0, 0);
-  begun.output().put(wire::OutputStream::err, start.remark, deps_.site.loop.now());
+  if (!start.remark.empty()) begun.output().add_message(start.remark, deps_.site.loop.now());
   if (!prepare(fence, start)) unprepared_[fence] = entry.mapped().start;
 }
 
@@ -225,7 +225,7 @@ void Admission::take_staged(const wire::to_keeper::Staged& staged) {
     taken = run->folder().write_staged(staged.tree->empty() ? run->order().description.tree
                                                             : *staged.tree);
   if (!taken.ok()) return fail(failure_of(taken.error()));
-  run->output().put(wire::OutputStream::err, *staged.remark, deps_.site.loop.now());
+  if (!staged.remark->empty()) run->output().add_message(*staged.remark, deps_.site.loop.now());
   deps_.copies.staged(*run, staged.can_be_shared);
 }
 
