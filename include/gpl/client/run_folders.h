@@ -66,10 +66,10 @@ class RunFolders {
   /// A new one under the next number, with an empty `work`.
   Result<Run> make();
   /// Reserves a number for the private queue's next job, which would otherwise get `next`. Returns
-  /// the lowest number above all local runs. It never waits: nothing means "try again".
-  std::optional<JobId> reserve_for_queue(JobId next);
-  /// Remembers the newest run of each of the last 1,000 names, also if it leaves no files.
-  void record_name(const std::string& name, JobId job) const;
+  /// the lowest number above all local runs. It never waits: Code::busy means "try again".
+  Result<JobId> reserve_for_queue(JobId next);
+  /// Remembers the newest run of each name, also if it leaves no files.
+  Status record_name(const std::string& name, JobId job) const;
   std::optional<JobId> newest_named(const std::string& name) const;
   /// The highest number that a local run or the private queue has taken.
   JobId last_number() const;

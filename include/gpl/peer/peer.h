@@ -25,7 +25,7 @@ namespace gpl::peer {
 struct PrivateQueueOptions {
   Duration idle_time;
   /// See RunFolders::reserve_for_queue.
-  std::function<std::optional<JobId>(JobId)> reserve_job_number;
+  std::function<Result<JobId>(JobId)> reserve_job_number;
 };
 
 struct PeerOptions {

@@ -511,12 +511,12 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
     // An older job of the private queue must not silently stand for this name.
     if (const JobSpec& spec = order.description.spec;
         !spec.name.empty() && !spec.calls && config::find_private_queue(state_folder))
-      runs.value().record_name(spec.name, order.job);
+      ready = runs.value().record_name(spec.name, order.job);
     order.description.spec.env = request.job.spec.env;
     order.description.spec.layout = request.job.spec.layout;
     // scontrol must not take this run's number for that of a job in the cluster.
     if (*request.job.spec.batch) order.description.spec.env.push_back({"GPL_BATCH_IS_LOCAL", "1"});
-    ready = place.run().folder.write_order(order, {temp_folder, std::nullopt});
+    if (ready.ok()) ready = place.run().folder.write_order(order, {temp_folder, std::nullopt});
     if (!ready.ok()) {
       place.run().folder.close_order();
       (void)runs.value().remove(order.job);

@@ -28,7 +28,6 @@ namespace {
 
 constexpr std::int64_t minute_ms = 60'000;
 constexpr std::int64_t hour_ms = 60 * minute_ms;
-constexpr std::size_t max_names_bytes = std::size_t{4} << 20U;
 
 std::int64_t changed_ms(int folder, const char* name) {
   struct stat status;
@@ -162,39 +161,31 @@ Result<JobId> RunFolders::next_number(JobId at_least, bool waits) {
   return next;
 }
 
-std::optional<JobId> RunFolders::reserve_for_queue(JobId next) {
+Result<JobId> RunFolders::reserve_for_queue(JobId next) {
   const Result<JobId> number = next_number(next, false);
-  // On a full disk, local runs get no numbers either.
-  if (!number.ok()) return number.error().code == Code::busy ? std::nullopt : std::optional(next);
+  if (!number.ok()) return number;
   if (number.value().value != last_reserved_.value + 1) above_runs_ = number.value();
   last_reserved_ = number.value();
   return above_runs_;
 }
 
-/// The file `names` has lines of a name in hex and a number, the newest last.
-void RunFolders::record_name(const std::string& name, JobId job) const {
-  constexpr std::size_t max_names = 1000;
-  const Result<posix::Fd> lock = posix::open_folder(path_);
-  if (!lock.ok() || ::flock(lock.value().get(), LOCK_EX) != 0) return;
-  const std::string text =
-      posix::read_file_at(folder_.get(), "names", max_names_bytes).value_or("");
-  const std::string key = hex_of_bytes(name) + " ";
-  std::vector<std::string> lines;
-  for (const std::string_view line : split(text, '\n'))
-    if (!line.empty() && !line.starts_with(key)) lines.emplace_back(line);
-  if (lines.size() >= max_names) lines.erase(lines.begin());
-  lines.push_back(key + std::to_string(job.value));
-  (void)posix::replace_file_at(folder_.get(), "names", joined(lines, "\n"));
+/// The directory `named` has a file for each name, in hex, which contains the number.
+Status RunFolders::record_name(const std::string& name, JobId job) const {
+  if (Status made = posix::make_folders(path_ + "/named", 0700); !made.ok()) return made;
+  const Result<posix::Fd> directory = posix::open_folder(path_ + "/named");
+  if (!directory.ok()) return directory.error();
+  while (::flock(directory.value().get(), LOCK_EX) != 0)
+    if (errno != EINTR) return posix::io_error("cannot lock " + path_ + "/named");
+  if (newest_named(name) > job) return success();
+  return posix::replace_file_at(directory.value().get(), hex_of_bytes(name),
+                                std::to_string(job.value));
 }
 
 std::optional<JobId> RunFolders::newest_named(const std::string& name) const {
-  const std::string text =
-      posix::read_file_at(folder_.get(), "names", max_names_bytes).value_or("");
-  const std::string key = hex_of_bytes(name) + " ";
-  for (const std::string_view line : split(text, '\n'))
-    if (line.starts_with(key))
-      return JobId{number_in<std::uint64_t>(line.substr(key.size())).value_or(0)};
-  return std::nullopt;
+  const Result<std::string> text =
+      posix::read_file_at(folder_.get(), "named/" + hex_of_bytes(name), 24);
+  if (!text.ok()) return std::nullopt;
+  return JobId{number_in<std::uint64_t>(text.value()).value_or(0)};
 }
 
 JobId RunFolders::last_number() const {

@@ -4,6 +4,7 @@
 #include <string>
 
 #include <optional>
+#include "gpl/core/result.h"
 #include "gpl/peer/identity.h"
 #include "gpl/posix/loop.h"
 
@@ -21,7 +22,7 @@ struct LocalPeer {
   std::function<void(const std::string&)> tell = [](const std::string&) {};
   bool is_ephemeral = false;
   /// Set only in a private queue: see PrivateQueueOptions.
-  std::function<std::optional<JobId>(JobId)> reserve_job_number = {};
+  std::function<Result<JobId>(JobId)> reserve_job_number = {};
 
   std::string attempts_folder() const { return state_folder + "/attempts"; }
 };

@@ -270,9 +270,11 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
       return answer(wire::Again{"the cluster is replacing the key that encrypts job variables"});
     Command command = std::move(std::get<command::Submit>(admitted));
     if (const auto& reserve = context().local.reserve_job_number) {
-      const std::optional<JobId> lowest = reserve(state->next_job());
-      if (!lowest) return answer(wire::Again{});
-      if (*lowest > state->next_job()) std::get<command::Submit>(command).lowest_id = *lowest;
+      const Result<JobId> lowest = reserve(state->next_job());
+      if (!lowest.ok())
+        return lowest.error().code == Code::busy ? answer(wire::Again{}) : refuse(lowest.error());
+      if (lowest.value() > state->next_job())
+        std::get<command::Submit>(command).lowest_id = lowest.value();
     }
     if (lacks_package_list(*state)) std::get<command::Submit>(command).packages = asked_.packages;
     // In the log it is one of a list: a byte more.
