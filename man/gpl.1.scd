@@ -528,8 +528,9 @@ queue is enough, except for *--nodes* above 1, members and pools. *--after*, *--
 
 The peer's process is named gpl-queue. It opens no TCP port and creates no key file. It offers what *gpl.toml*(5) says, and
 exits after *queue_idle_time* without a client or an unfinished job. Its history stays, and any
-command that needs the queue starts it again. After a reboot or a crash, waiting jobs continue with the
-first such command. *gpl leave* deletes the queue. If you have a cluster, that needs
+command that needs the queue starts it again. After a reboot, waiting jobs continue with the
+first such command. The process gpl-queue-watch restarts a peer that crashes, unless six in a row
+each lasted less than a minute. *gpl leave* deletes the queue. If you have a cluster, that needs
 GPL_PEERS=private://.
 
 A job gets PATH, LANG, VIRTUAL_ENV and the GPU driver's settings from the shell that submits or
@@ -540,7 +541,7 @@ searches are those of the shell that started the peer.
 Jobs and local runs share one sequence of numbers. In *gpl get*, *ls*, *compare* and
 *forget*, a number, a name, *last* and *all* cover both. Other commands see only the queue,
 and warn if a later local run is the better match. *--data*, *--after* and *gpl cancel*
-refuse in that case. This covers the last 1,000 names.
+refuse in that case.
 
 No private queue is created inside a job, in a Slurm allocation, where *sbatch --version*
 succeeds or takes over 2 seconds, on a machine with a system worker, or while you have a

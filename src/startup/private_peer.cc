@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <cstdlib>
 
+#include <csignal>
 #include "gpl/cli/output.h"
 #include "gpl/cli/session.h"
 #include "gpl/client/private_queue.h"
@@ -121,7 +122,41 @@ Status move_queue(const std::string& state) {
   return peer::Peer::move_data(state, config::moved_queue_directory(state));
 }
 
-Result<int> start_under_lock(const config::Folders& folders, bool may_create) {
+Result<int> start_under_lock(const config::Folders& folders, bool may_create, int early_crashes);
+
+/// Runs the peer in a child, and replaces it after a crash. No client may be left to do that, and
+/// queued jobs would wait. `early_crashes` counts the predecessors in a row that died young.
+int supervise_private_peer(const config::Folders& folders, const Service& service,
+                           Announcement& announcement, int early_crashes) {
+  constexpr int max_early_crashes = 5;
+  const Instant started_at = posix::awake_clock();
+  sigset_t blocked;
+  ::sigprocmask(SIG_BLOCK, nullptr, &blocked);
+  bool is_supervisor = false;
+  const int exit_code = serve_as_init(
+      [&] {
+        posix::set_process_title("gpl-queue");
+        return serve_once(service, announcement).value_or(0);
+      },
+      [&] {
+        is_supervisor = true;
+        announcement.hand_to_child();
+        posix::set_process_title("gpl-queue-watch");
+      });
+  if (!is_supervisor || exit_code <= 128) return exit_code;
+  ::sigprocmask(SIG_SETMASK, &blocked, nullptr);
+  ::signal(SIGCHLD, SIG_DFL);
+  early_crashes = posix::awake_clock() - started_at < seconds(60) ? early_crashes + 1 : 0;
+  const bool gives_up = early_crashes > max_early_crashes;
+  cli::complain("the peer was killed by signal " + std::to_string(exit_code - 128) +
+                (gives_up ? " again. The next command restarts it" : ". Restarting it"));
+  if (gives_up) return exit_code;
+  ::usleep(static_cast<useconds_t>(100'000 * early_crashes));
+  const Result<int> restarted = start_under_lock(folders, false, early_crashes);
+  return restarted.ok() ? restarted.value() : cli::complain_of(restarted.error(), exit_no_service);
+}
+
+Result<int> start_under_lock(const config::Folders& folders, bool may_create, int early_crashes) {
   const std::string& state = folders.state;
   if (Status usable = config::use_state_folder(state); !usable.ok()) return usable.error();
   Result<posix::Fd> lock = lock_private_queue(state);
@@ -147,8 +182,7 @@ Result<int> start_under_lock(const config::Folders& folders, bool may_create) {
   const int exit_code = detach(service.value().log_path, [&](Announcement& announcement) {
     is_peer = true;
     lock.value().reset();
-    posix::set_process_title("gpl-queue");
-    return serve_once(service.value(), announcement).value_or(0);
+    return supervise_private_peer(folders, service.value(), announcement, early_crashes);
   });
   return is_peer || exit_code != 0 ? exit_code : cli::print("started\n");
 }
@@ -194,7 +228,7 @@ void restore_private_queue(const config::Folders& folders, const auth::Key& key)
 int start_private_peer(bool may_create) {
   const Result<config::Folders> folders = config::user_folders();
   const Result<int> exit_code =
-      folders.ok() ? start_under_lock(folders.value(), may_create) : folders.error();
+      folders.ok() ? start_under_lock(folders.value(), may_create, 0) : folders.error();
   return exit_code.ok() ? exit_code.value() : cli::complain_of(exit_code.error(), exit_no_service);
 }
 

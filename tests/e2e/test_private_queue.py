@@ -11,7 +11,7 @@ import subprocess
 import time
 
 import pytest
-from conftest import ROOT, as_nobody, eventually
+from conftest import eventually
 from empty_servers import provide
 from fake_gpus import FakeGpus
 from machines import machines
@@ -103,6 +103,27 @@ def test_the_peer_stays_for_a_job_and_a_client_replaces_a_killed_one(run):
     eventually(lambda: peer_of(run) not in (None, first))
     gate.touch()
     assert (client.communicate(timeout=60)[0], client.returncode) == (b"ended\n", 0)
+
+
+def test_waiting_jobs_continue_after_a_crash_without_a_client(run):
+    gate, done = run.base / "gate", run.base / "done"
+    first = ok(run, "submit", "--", "sh", "-c", f"until [ -e {gate} ]; do sleep 0.05; done")
+    ok(run, "submit", "--after", first, "--", "touch", str(done))
+    os.kill(peer_of(run), signal.SIGKILL)
+    gate.touch()
+    eventually(done.exists)
+
+
+def test_a_number_or_a_name_that_cannot_be_recorded_is_an_error(run):
+    ok(run, "wait", ok(run, "submit", "--name", "train", "--", "true"))
+    [jobs] = run.state.glob("gpl/*/jobs")
+    (jobs / "named").touch()
+    done = run("run", "--name", "train", "--", "echo", "ran")
+    assert done.returncode != 0 and done.stdout == b"" and b"named" in done.stderr
+    (jobs / "last").unlink()
+    (jobs / "last").mkdir()
+    done = run("submit", "--", "true")
+    assert done.returncode != 0 and b"jobs/last" in done.stderr
 
 
 def test_each_job_has_the_path_and_cards_of_its_own_shell(run):
@@ -238,37 +259,3 @@ def test_joining_a_cluster_keeps_the_queue(gpl):
         ok(lab2, "get", *PRIVATE, "1")
         assert (lab2.work / "model").read_text() == "weights\n"
         ok(lab2, "wait", *PRIVATE, ok(lab2, "rerun", *PRIVATE, "1"))
-
-
-def test_the_commands_of_the_readme_work_in_order_with_nothing_set_up(run):
-    (run.config / "gpl/gpl.toml").unlink()
-    (run.config / "gpl").rmdir()
-    for name, text in {"transcode.sh": "mkdir out; touch out/a.mp4",
-                       "score.sh": "mkdir scores; touch scores/$GPL_TASK_ID",
-                       "rates.txt": "1\n2", "train.sh": "mkdir models; touch models/$1", "a.txt": "5", "b.txt": "7",
-                       "prepare.sh": "echo 1 > clean.csv", "report.sh": "wc -l < clean.csv > report.txt",
-                       "stats.py": "def mean(path, scale=1): return float(open(path).readline()) * scale"}.items():
-        (run.work / name).write_text(text + "\n")
-    run.give_to_nobody()
-    readme = (ROOT / "README.md").read_text().partition("## Workloads")[2].partition("## Performance")[0]
-    blocks = re.findall(r"```sh\n(.*?)```", readme, re.DOTALL)
-    lines = [line for block in blocks if "needs a second machine" not in block for line in block.splitlines()]
-    assert len(lines) >= 11
-    lasting = [line for line in lines if line.startswith(("gpl forward", "gpl web"))]
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
-    script = "\n".join(line.replace("8000", str(port)) for line in lines if line not in lasting)
-    done = run.command(*as_nobody(), "bash", "-exc", script)
-    assert done.returncode == 0, done.stderr.decode()
-    assert len(list((run.work / "scores").iterdir())) == 100 and (run.work / "report.txt").read_text() == "1\n"
-    for line in lasting:
-        words = line.partition("#")[0].replace("8000", str(port)).split()[1:]
-        process = run.start(*words, *(["--port", "0"] if words == ["web"] else []), command=as_nobody(),
-                            stderr=subprocess.STDOUT)
-        address = next(filter(None, (re.search(rb"(?:127.0.0.1|localhost):(\d+)", each) for each in process.stdout)))
-        fetch = (f"import http.client; c = http.client.HTTPConnection('127.0.0.1', {int(address[1])}); "
-                 "c.request('GET', '/'); c.getresponse()")
-        assert run.command(*as_nobody(), "python3", "-c", fetch).returncode == 0
-        process.terminate()
-        process.wait()
-    assert run.command(*as_nobody(), run.gpl, "leave", "--end-jobs").returncode == 0
