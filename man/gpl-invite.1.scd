@@ -19,7 +19,7 @@ the same role. A name that is invited again after a revocation still owns its ea
 so do not give it to someone else while those exist.
 
 A worker that is not the system worker runs everybody's jobs in its own account. *gpl invite*
-warns of that if it reaches the cluster through such a peer of yours, here or through ssh.
+warns of that, unless it reaches the cluster through a system worker, here or through ssh.
 
 # ROLES
 

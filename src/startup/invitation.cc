@@ -35,15 +35,16 @@ Result<auth::JoinTicket> request_ticket(client::Session& session, roster_change:
                           addresses};
 }
 
-bool is_peer_of_own_account(const client::Session& session) {
+bool may_be_peer_of_own_account(const client::Session& session) {
   if (session.ssh()) {
     const Result<RemoteInstallation> remote = find_installed(*session.ssh());
     const Result<SetupHost> host = remote.ok() ? inspect_host(remote.value()) : remote.error();
     return host.ok() && host.value().own_peer != PeerId{};
   }
   const auto* socket = std::get_if<std::string>(&session.peer_place());
+  if (socket == nullptr) return true;
   const Result<config::Folders> folders = cli::own_folders();
-  return socket != nullptr && *socket != config::system_socket && folders.ok() &&
+  return *socket != config::system_socket && folders.ok() &&
          !config::is_system_state(folders.value().state);
 }
 

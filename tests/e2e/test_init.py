@@ -132,6 +132,13 @@ def test_an_invitation_says_whose_account_runs_the_guests_jobs(lab):
     assert b"your account" not in lab[0]("invite", "eve", "--role", "observer", check=True).stderr
 
 
+def test_an_administrator_with_a_ticket_is_warned_too(laptop):
+    laptop("join", input=ok(laptop, "invite", "ada", "--role", "admin").encode(), check=True)
+    laptop.settings.write_text("")
+    assert b"jobs of bob will run in your account" in laptop("invite", "bob", check=True).stderr
+    ok(laptop, "leave")
+
+
 def test_joining_says_where_jobs_go(laptop):
     def join(name):
         ticket = ok(laptop, "invite", "--peers", "ssh://lab1", name)

@@ -75,7 +75,7 @@ int do_invite(Call& call) {
                      : "send " + invite.name + " this single-use ticket (valid for " + validity +
                            "); " + invite.name + " pastes it into 'gpl join'");
   if ((invite.role == MemberRole::user || invite.role == MemberRole::admin) &&
-      !call.voice.is_quiet() && startup::is_peer_of_own_account(*call.session))
+      !call.voice.is_quiet() && startup::may_be_peer_of_own_account(*call.session))
     call.voice.say("warning: the jobs of " + invite.name +
                    " will run in your account wherever you have started a worker, and can read and "
                    "change your files there. The system worker prevents that: see gpl-worker(1)");

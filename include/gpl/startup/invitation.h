@@ -11,7 +11,7 @@ Result<auth::JoinTicket> request_ticket(client::Session& session, roster_change:
                                         const client::Voice& voice);
 
 /// Whether the session's peer runs in the caller's own account, here or on the ssh host. Its jobs
-/// then do too, whoever submits them.
-bool is_peer_of_own_account(const client::Session& session);
+/// then do too, whoever submits them. A connection with a key or a ticket cannot rule that out.
+bool may_be_peer_of_own_account(const client::Session& session);
 
 }  // namespace gpl::startup
