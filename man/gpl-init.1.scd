@@ -17,7 +17,7 @@ and the queue continues while it is offline. SSH in *gpl*(1) describes the addre
 . On each host without gpl 0.2.0 or newer, it copies a binary to _~/.local/bin/gpl_.
   Only *--upgrade* replaces a file.
 . It looks for your account's peer on each host, or else for a system worker that you may
-  use. A running peer is left as it is. Your stopped peer is started as a worker. If no
+  use. A running peer is left as it is. Your stopped peer is started with its last options. If no
   host has a peer, the first one creates a cluster. Peers of different clusters are an error.
 . It adds the remaining hosts as *gpl peers add* does; see *gpl-peers*(1). You must be an
   administrator of the cluster. For hosts that cannot reach its TCP port, see LINKS.
@@ -79,7 +79,7 @@ replaced, which machines with the same home directory may still be running.
 *--remove* runs *gpl-leave*(1) on each host that has a peer of your account, whoever started
 it. The remaining machines take over its data. The command then deletes the worker's
 service, the state directory, the cluster key, and the binary if *gpl init* has copied it.
-Finally it removes the hosts from *peers*. Removing all hosts ends the cluster, and deletes
+It turns lingering off if *gpl init* has turned it on. Finally it removes the hosts from *peers*. Removing all hosts ends the cluster, and deletes
 its history and logs.
 
 Stopped peers are started first. Nothing is removed if a host is unreachable, runs a job or has
@@ -90,7 +90,7 @@ Results that nobody has downloaded, and that no other machine takes, become loca
 their host. That host leaves the cluster, but keeps gpl, and the exit status is 1. Log in
 and use *gpl history* and *gpl get* there. Then repeat the command with *--force*.
 
-These stay: a system worker, lingering, the host's _gpl.toml_, a membership with the role
+These stay: a system worker, the host's _gpl.toml_, a membership with the role
 user or observer, the key of another cluster, and the ssh settings of *gpl-dev*(1). Machines that share a home directory
 keep the binary and the key until the last of their peers is removed.
 

@@ -673,7 +673,7 @@ _peer.sock_
 
 _peer/_
 	The peer's identity, its write-ahead log (see *gpl-wal*(5)), its known and drained
-	GPUs, and the last 256 Python environments that jobs selected by path.
+	GPUs, its last options, and the last 256 Python environments that jobs selected by path.
 
 _attempts/_
 	The logs and output files of jobs that ran here. Logs of up to 16 KiB share the

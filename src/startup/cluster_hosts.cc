@@ -56,6 +56,11 @@ Status start_stopped_peers(const std::vector<SetupHost>& hosts, const client::Vo
   for (const SetupHost& host : hosts) {
     if (host.own_peer == PeerId{} || host.remote.run("ssh-relay").ok()) continue;
     voice.say("starting the worker on " + host.remote.host_name);
+    if (host.remote.supports_links()) {
+      if (const auto resumed = host.remote.run("__service resume"); !resumed.ok())
+        return resumed.error();
+      if (host.remote.run("ssh-relay").ok()) continue;
+    }
     if (Status started = start_peer(host.remote); !started.ok()) return started;
   }
   return success();

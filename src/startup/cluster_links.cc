@@ -36,6 +36,15 @@ std::string format_link_failure(const SetupHost& source, const SetupHost& target
          " through ssh: " + error.message;
 }
 
+/// A key that stays would still reach the target's peer port, so the user must know.
+void revoke_unused_key(const SetupHost& source, const SetupHost& target) {
+  const auto revoked = target.remote.run("__service links revoke", source.links.public_key);
+  if (revoked.ok()) return;
+  cli::complain("warning: the unused key of " + source.remote.host_name +
+                " may remain in ~/.ssh/authorized_keys on " + target.remote.host_name + ": " +
+                revoked.error().message);
+}
+
 /// Returns the URL by which `source` now reaches the peer of `target`.
 Result<std::string> link_through_ssh(SetupHost& source, const SetupHost& target) {
   if (source.links.public_key.empty()) {
@@ -100,7 +109,7 @@ Status repair_links(std::vector<SetupHost>& hosts, const client::Voice& voice) {
       if (const Result<std::string> url = link_through_ssh(host, target); url.ok())
         host.links.routes.push_back({target.own_peer, url.value()});
       else
-        (void)target.remote.run("__service links revoke", host.links.public_key);
+        revoke_unused_key(host, target);
     }
     if (host.links == before) continue;
     if (Status applied = apply_links(host, voice); !applied.ok()) return applied;
@@ -166,7 +175,7 @@ void settle_links(SetupHost& source, std::vector<SetupHost>& hosts) {
       if (const Status stored = store_links(target.remote, target.links); !stored.ok())
         cli::complain("warning: " + stored.error().message);
     } else {
-      (void)target.remote.run("__service links revoke", links.public_key);
+      revoke_unused_key(source, target);
     }
   }
   if (has_joined) return;

@@ -1,13 +1,17 @@
 #pragma once
 
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include <map>
 #include "gpl/core/id.h"
+#include "gpl/core/result.h"
+#include "gpl/net/address.h"
 
 namespace gpl::startup {
+
+inline constexpr std::size_t max_link_file_bytes = std::size_t{1} << 20U;
 
 /// The file STATE/links/table, which is also what `gpl init` and a host exchange. Its lines are
 /// "address HOST:PORT", "key TYPE BASE64", "route PEER ADDRESS" and "guest PEER TYPE BASE64".
@@ -27,5 +31,9 @@ struct HostLinks {
   std::string text() const;
   friend bool operator==(const HostLinks&, const HostLinks&) = default;
 };
+
+HostLinks read_host_links(const std::string& state);
+Status write_host_links(const std::string& state, const HostLinks& links);
+Result<net::PeerAddress> parse_route(const std::string& text);
 
 }  // namespace gpl::startup

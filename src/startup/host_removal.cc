@@ -16,9 +16,9 @@
 #include "gpl/posix/this_process.h"
 #include "gpl/startup/cluster_removal.h"
 #include "gpl/startup/enrolment.h"
-#include "gpl/startup/host_links.h"
 #include "gpl/startup/private_peer.h"
 #include "gpl/startup/worker_install.h"
+#include "startup/link_keys.h"
 #include "startup/remote_install.h"
 #include "startup/worker_process.h"
 
@@ -140,9 +140,12 @@ Result<std::string> remove_installation(bool force) {
   if (step.ok()) step = check_no_credentials(folders);
   if (step.ok()) step = force ? end_private_queue(folders) : check_no_private_queue(folders);
   if (step.ok()) step = check_local_runs(folders.state, force);
-  if (step.ok()) step = posix::remove_tree_at(AT_FDCWD, folders.state);
   if (!step.ok()) return step.error();
-  const std::string removed = "deleted " + folders.state;
+  const Status restored = restore_lingering(folders.state);
+  if (step = posix::remove_tree_at(AT_FDCWD, folders.state); !step.ok()) return step.error();
+  const std::string removed =
+      (restored.ok() ? "" : "lingering stays on (" + restored.error().message + "); ") +
+      "deleted " + folders.state;
   if (shares_home_with_peer(folders) || shares_home_with_unfinished_removal(folders))
     return removed + ". Another machine with this home directory still uses the binary";
   ::rmdir(std::filesystem::path(folders.state).parent_path().c_str());

@@ -23,6 +23,7 @@
 #include "gpl/probe/machine.h"
 #include "gpl/startup/worker_start.h"
 #include "startup/daemon.h"
+#include "startup/last_start.h"
 #include "startup/service_files.h"
 #include "startup/service_manager.h"
 #include "startup/worker_process.h"
@@ -102,17 +103,7 @@ Status check_manager(const Registration& registration) {
 /// Relative paths in the options start from `directory`.
 Result<WorkerCommand> make_worker_command(const cli::ParsedOptions& options,
                                           const std::string& directory) {
-  WorkerCommand command{posix::started_as(), {}, {}};
-  for (const auto& [name, values] : options.values) {
-    if (name == "detach") continue;
-    if (values.empty()) command.options.push_back("--" + name);
-    for (const std::string& value : values) {
-      std::string& option = command.options.emplace_back("--" + name);
-      if (value.empty()) continue;
-      option += '=';
-      option += name == "log" ? (std::filesystem::path(directory) / value).string() : value;
-    }
-  }
+  WorkerCommand command{posix::started_as(), format_worker_options(options, directory), {}};
   std::vector<std::string> texts = command.options;
   texts.push_back(command.program);
   for (const char* name :
@@ -170,6 +161,9 @@ Status replace_worker(const Registration& registration, const std::string& state
   return Error{Code::io, started.error().message + "\nsee " + registration.log_hint +
                              ". Running jobs are not affected"};
 }
+
+/// In the state directory, if `gpl init` has turned lingering on.
+constexpr const char* lingering_mark = "/lingering";
 
 bool is_lingering() {
   return ::access(("/var/lib/systemd/linger/" + probe::current_user().name).c_str(), F_OK) == 0;
@@ -276,15 +270,20 @@ bool is_unit(const Registration& registration, const std::string& state) {
 Status start_lasting_service() {
   const Result<config::Folders> folders = cli::own_folders();
   if (!folders.ok()) return folders.error();
+  const std::string& state = folders.value().state;
   const Result<Registration> found = find_registration(folders.value());
   if (!found.ok()) return found.error();
   const Registration& registration = found.value();
   if (Status reached = check_manager(registration); !reached.ok()) return reached;
+  const bool was_lingering = is_lingering();
   Status lingers = registration.is_systemd ? enable_lingering() : success();
+  if (!was_lingering && is_lingering() && config::use_state_folder(state).ok())
+    posix::Fd(::open((state + lingering_mark).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600))
+        .reset();
   // Installing again would discard the options that the user has chosen.
   if (::access(registration.path.c_str(), F_OK) == 0 ||
       (registration.is_systemd && is_unit(registration, "enabled")))
-    return replace_worker(registration, folders.value().state);
+    return replace_worker(registration, state);
   // Without lingering, a service ends with the ssh connection. A detached worker usually does not.
   return lingers.ok() ? install({}, {}) : lingers;
 }
@@ -364,8 +363,24 @@ Status remove_worker_service() {
   const Result<config::Folders> folders = cli::own_folders();
   if (!folders.ok()) return folders.error();
   const Result<Registration> found = find_registration(folders.value());
-  return found.ok() && ::access(found.value().path.c_str(), F_OK) == 0 ? unregister(found.value())
-                                                                       : success();
+  if (found.ok() && ::access(found.value().path.c_str(), F_OK) == 0)
+    if (Status removed = unregister(found.value()); !removed.ok()) return removed;
+  return success();
+}
+
+Status restore_lingering(const std::string& state_directory) {
+  if (::access((state_directory + lingering_mark).c_str(), F_OK) != 0 || !is_lingering())
+    return success();
+  return run_manager({"loginctl", "--no-ask-password", "disable-linger"});
+}
+
+int resume_worker() {
+  const Result<config::Folders> folders = cli::own_folders();
+  if (!folders.ok()) return exit_code_of(folders.error());
+  const Result<Registration> found = find_registration(folders.value());
+  const bool has_service = found.ok() && ::access(found.value().path.c_str(), F_OK) == 0 &&
+                           check_manager(found.value()).ok();
+  return has_service ? 0 : exit_code_of(repeat_last_start(folders.value().state));
 }
 
 }  // namespace gpl::startup

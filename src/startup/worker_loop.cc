@@ -29,6 +29,7 @@
 #include "gpl/startup/unit_limits.h"
 #include "gpl/startup/worker_control.h"
 #include "startup/cluster_to_join.h"
+#include "startup/last_start.h"
 #include "startup/pod_memory_watch.h"
 #include "startup/service_manager.h"
 
@@ -162,8 +163,12 @@ std::optional<int> serve_once(Service service, Announcement& announcement) {
     return failed(opened.error());
   }
   peer = std::move(opened).value();
-  if (!service.options.ephemeral && !service.options.private_queue)
+  if (!service.options.ephemeral && !service.options.private_queue) {
     record_listening_address(service.folders.state, peer->address());
+    if (const Status recorded = record_last_start(service); !recorded.ok())
+      cli::complain("warning: 'gpl init' would restart this worker with other options: " +
+                    recorded.error().message);
+  }
   peer->ready = [&] { announcement.tell(describe(*peer, service), 0); };
   if (service.told_to_end) peer->stop();
   std::optional<PodMemoryWatch> pod_memory;

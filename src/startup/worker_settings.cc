@@ -17,6 +17,7 @@
 #include "gpl/startup/enrolment.h"
 #include "gpl/startup/host_links.h"
 #include "gpl/startup/private_peer.h"
+#include "startup/last_start.h"
 
 namespace gpl::startup {
 namespace {
@@ -125,6 +126,8 @@ Result<Service> make_service(const cli::ParsedOptions& options, bool lends) {
   Service service;
   service.folders = std::move(folders).value();
   service.options.state_folder = service.folders.state;
+  service.arguments = format_worker_options(options, probe::working_folder());
+  service.arguments.insert(service.arguments.begin(), lends ? "worker" : "coordinator");
   service.options.program = posix::own_program();
   service.options.configuration = std::move(configuration).value();
   if (options.has("ephemeral")) {

@@ -3,6 +3,7 @@
 #include <optional>
 #include <string>
 
+#include <vector>
 #include "gpl/cli/option_table.h"
 #include "gpl/config/folders.h"
 #include "gpl/peer/peer.h"
@@ -12,6 +13,7 @@ namespace gpl::startup {
 struct Service {
   config::Folders folders;
   peer::PeerOptions options;
+  std::vector<std::string> arguments;  ///< the command and its options
   std::string log_path;
   bool detached = false;
   bool events = false;

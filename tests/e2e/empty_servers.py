@@ -70,14 +70,22 @@ def files_of_gpl(server):
     return [path for root in roots for path in root.rglob("*") if not path.is_dir() and path.name != "gpl.toml"]
 
 
-def switch_off(server):
-    """Kills the peer, and makes every later ssh command fail at once."""
+def peer_of(server):
     with socket.socket(socket.AF_UNIX) as connection:
         connection.connect(str(next(server.base.glob("state/gpl/*/peer.sock"))))
-        pid = struct.unpack("3i", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
-    os.kill(pid, signal.SIGKILL)
+        return struct.unpack("3i", connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
+
+
+def switch_off(server):
+    """Kills the peer, and makes every later ssh command fail at once."""
+    os.kill(peer_of(server), signal.SIGKILL)
     server.sshd.drop_connections()
     server.sshd.process.kill()
+
+
+def switch_on(server):
+    """The machine accepts logins again. Its peer stays stopped."""
+    server.sshd.start()
 
 
 def give_program(laptop, binary, suffix=b""):

@@ -76,11 +76,17 @@ class Sshd:
             f"AuthorizedKeysFile {self.authorized_keys} .ssh/authorized_keys",
             "PidFile none", "StrictModes no", "UsePAM no", "AuthenticationMethods publickey", "PermitUserRC no",
             "LogLevel VERBOSE", ""]))
-        script = (f"mkdir -p /run/sshd; mount --bind {passwd} /etc/passwd; "
-                  f"mount --bind {self.directory}/shadow /etc/shadow; exec {SSHD} -D -f {config} -E {self.log}")
+        self.start()
+
+    def start(self):
+        machine, directory = self.machine, self.directory
+        script = (f"mkdir -p /run/sshd; mount --bind {directory}/passwd /etc/passwd; "
+                  f"mount --bind {directory}/shadow /etc/shadow; exec {SSHD} -D -f {directory}/config -E {self.log}")
+        before = self.log.read_text().count("listening")
         self.process = machine.host.start("nsenter", "-t", machine.holder.pid, "-m", "-u", "sh", "-ec", script,
                                           env=machine.env)
-        eventually(lambda: "listening" in self.log.read_text() or self.process.poll() is not None, what="sshd's start")
+        eventually(lambda: self.log.read_text().count("listening") > before or self.process.poll() is not None,
+                   what="sshd's start")
         assert self.process.poll() is None, self.log.read_text()
 
     def admit(self, client, *settings, alias=None):

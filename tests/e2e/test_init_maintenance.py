@@ -1,9 +1,10 @@
 """gpl init --upgrade and --remove from a laptop, against real sshds. tests/upgrade starts from a real release."""
 import json
+import pathlib
 
 import pytest
 from conftest import NOBODY, eventually
-from empty_servers import ALL, empty_servers, files_of_gpl, give_program, init, provide, switch_off
+from empty_servers import ALL, empty_servers, files_of_gpl, give_program, init, peer_of, provide, switch_off
 from members import ok, refused
 
 TWO = ALL[:2]
@@ -31,6 +32,16 @@ def test_an_upgrade_restarts_each_server_while_jobs_run(lab):
         (each.home / "gate").touch()
     ok(laptop, "wait", *jobs)
     assert json.loads(ok(laptop, "status", "--json", "last"))["jobs"][0]["job"] == int(jobs[-1])
+
+
+@pytest.mark.parametrize("command", [["coordinator"], ["worker", "--cpus=1"]])
+def test_a_stopped_peer_returns_with_its_last_options(lab, command):
+    laptop, _, lab2 = lab
+    ok(lab2, "worker", "stop")
+    ok(lab2, *command, "--detach")
+    ok(lab2, "worker", "stop")
+    assert "starting the worker on lab2" in init(laptop)
+    assert pathlib.Path(f"/proc/{peer_of(lab2)}/cmdline").read_text().split("\0")[1:-1] == [*command, "--detach"]
 
 
 def test_private_queues_block_neither_the_setup_nor_a_forced_removal(gpl):

@@ -81,3 +81,5 @@ def test_a_host_that_cannot_be_linked_is_reported_and_leaves_no_key(gpl):
         report = init(laptop, *ALL[:2], code=1)
         assert "cannot link lab2 to lab1 through ssh" in report and "the cluster works, but without lab2" in report
         assert link_keys(lab1) == []
+        lab1.sshd.profile.write_text('case "$*" in *"links revoke"*) echo no space >&2; exit 1 ;; esac\n')
+        assert "the unused key of lab2 may remain" in init(laptop, *ALL[:2], code=1)

@@ -27,3 +27,6 @@ def test_the_reports_about_logout_and_reboot_are_true(guest):
     guest.reboot()
     poll(lambda: guest.succeeds(LISTENS), "the worker")
     assert guest.out("gpl run -q -- id -un", "alice") == "bob\n"
+
+    guest.run("gpl init --remove --force ssh://bob@127.0.0.1", "alice")
+    assert not guest.succeeds(f"test -e /var/lib/systemd/linger/bob || {LISTENS}")

@@ -1,7 +1,7 @@
 """A laptop manages two servers that gpl 0.3.0 has set up, through real sshds."""
 import pytest
 from conftest import eventually
-from empty_servers import ALL, empty_servers, files_of_gpl, give_program, init, switch_off
+from empty_servers import ALL, empty_servers, files_of_gpl, give_program, init, switch_off, switch_on
 from members import ok, refused
 from test_rolling import RELEASES, old  # noqa: F401
 
@@ -33,8 +33,11 @@ def test_servers_are_upgraded_under_load_survive_a_loss_and_are_removed(gpl, old
         refused(laptop, "peers", "recover", code=0)
         assert ok(laptop, "run", "--", "hostname") == survivor.name
 
-        init(laptop, "--remove", f"ssh://{survivor.name}", timeout=120)
-        assert files_of_gpl(survivor) == []
+        switch_on(lost)
+        laptop("status", "--peers", f"ssh://{lost.name}")  # This ends the connection that the old sshd has left.
+        init(laptop, "--remove", timeout=120)
+        assert files_of_gpl(survivor) == files_of_gpl(lost) == []
+        assert laptop.settings.read_text().startswith("# peers")
 
 
 def shared(laptop, binary):

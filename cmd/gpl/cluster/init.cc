@@ -135,6 +135,7 @@ int run_init(Call& call) {
 int run_service_step(Call& call) {
   const std::string step = joined(call.options.rest, " ");
   if (step == "start") return startup::start_worker_service();
+  if (step == "resume") return startup::resume_worker();
   if (step == "queue" || step == "queue create")
     return startup::start_private_peer(step != "queue");
   if (TextCursor cursor(step); cursor.take("links "))

@@ -21,9 +21,6 @@ Status remove_host_links(const std::string& state_directory);
 void record_listening_address(const std::string& state_directory, const std::string& address);
 Result<net::PeerAddress> read_listening_address(const std::string& state_directory);
 
-/// Removes the keys of all links from ~/.ssh/authorized_keys.
-Status revoke_all_link_keys();
-
 /// Runs `gpl __service links STEP`, and returns its exit code.
 int run_link_step(const std::string& step);
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <span>
+#include <string>
 
 #include "gpl/cli/option_table.h"
 #include "gpl/core/result.h"
@@ -16,6 +17,11 @@ int uninstall_worker();
 
 /// Uninstalls the worker's service, if the account has one.
 Status remove_worker_service();
+/// Turns lingering off if `start_worker_service` has turned it on.
+Status restore_lingering(const std::string& state_directory);
+/// Starts a stopped coordinator, or a worker that had options and no service, as it last ran. Does
+/// nothing for any other peer. Returns the exit code.
+int resume_worker();
 /// Starts the installed worker. If there is none, installs one, provided that it would outlive an
 /// ssh connection. Returns the exit code.
 int start_worker_service();
