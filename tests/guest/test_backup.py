@@ -3,7 +3,8 @@ from machine import poll
 
 BACK_UP = """set -e
     systemctl stop gpl-worker
-    tar -C / --acls --xattrs --xattrs-include='*' -czf /srv/gpl.tar.gz etc/gpl var/lib/gpl
+    flock -w 10 /var/lib/gpl/*/keeper.lock true
+    tar -C / --acls --xattrs --xattrs-include='*' -czf /srv/gpl.tar.gz etc/gpl var/lib/gpl || [ $? = 1 ]
     systemctl start gpl-worker"""
 # The old files stay, so that no restored file gets the inode number of its original.
 UNPACK = """set -e
