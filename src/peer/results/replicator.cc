@@ -95,6 +95,10 @@ void Replicator::abandon(JobId job, bool everything) {
     store_of(kind).cancel(job);
   }
   schedule(job, all_task_ids);
+  // A peer that is alone records no copies, but a rerun must know that the checkpoint is gone.
+  if (deps_.replicated.known_job(job)->checkpoints.empty()) return;
+  collected_[job].push_back(all_task_ids);
+  schedule_run();
 }
 
 void Replicator::expire_output(JobId job) {

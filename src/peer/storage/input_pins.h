@@ -30,10 +30,10 @@ class InputPins {
   void pin(JobId job, const Fence& attempt, const ContentId& tree,
            std::function<void(Status)> done);
   std::set<ContentId> pinned_for(JobId job) const;
-
- private:
+  /// Each tick does this too.
   void unpin_ended();
 
+ private:
   TreePins& pins_;
   ReplicatedState& replicated_;
   std::map<JobId, std::set<ContentId>> trees_;

@@ -100,6 +100,9 @@ void JobDeletion::release_trees(const wire::ForgetJob& request, const Done& done
     if (request.everything) trees = trees_of(*job->description);
     for (const ContentId& tree : job->checkpoint_trees()) trees.push_back(tree);
   }
+  // A job that has just ended may have resumed from one of these checkpoints.
+  storage_.input_pins().unpin_ended();
+  execution_.replicator().abandon(request.job, false);  // It must see the pins gone.
   if (request.everything) execution_.ended().discard_job(request.job);
   storage_.trees().free(request.job, std::move(trees), ticket_.guard([done] { done(success()); }),
                         request.everything);

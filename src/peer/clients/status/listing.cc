@@ -435,6 +435,7 @@ wire::JobSummary summarise(const ClusterState& state, JobId id, const ListingCon
     summary.checkpoint = is_saved ? std::string(wire::checkpoint_saved_prefix) + " " +
                                         checkpoint_words(state, job->checkpoints.back(), now)
                                   : "not saved";
+    if (is_saved && *job->checkpoints.back().is_deleted) summary.checkpoint += "; deleted since";
   }
   if (job->description->checkpoint && !notes.unsaved.empty()) {
     summary.checkpoint += "; the last attempt to save it failed: " + notes.unsaved;
