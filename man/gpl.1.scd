@@ -530,7 +530,7 @@ The peer's process is named gpl-queue. It opens no TCP port and creates no key f
 exits after *queue_idle_time* without a client or an unfinished job. Its history stays, and any
 command that needs the queue starts it again. After a reboot, waiting jobs continue with the
 first such command. The process gpl-queue-watch restarts a peer that crashes, unless six in a row
-each lasted less than a minute. *gpl leave* deletes the queue. If you have a cluster, that needs
+each lasted less than a minute. SIGTERM to either process stops the queue until that command. *gpl leave* deletes the queue. If you have a cluster, that needs
 GPL_PEERS=private://.
 
 A job gets PATH, LANG, VIRTUAL_ENV and the GPU driver's settings from the shell that submits or

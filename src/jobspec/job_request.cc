@@ -16,6 +16,7 @@
 #include "gpl/cli/user_files.h"
 #include "gpl/client/callers_python.h"
 #include "gpl/client/local_terminal.h"
+#include "gpl/client/private_queue.h"
 #include "gpl/client/project_layout.h"
 #include "gpl/core/job_kind.h"
 #include "gpl/core/text.h"
@@ -326,9 +327,13 @@ client::QueueUse queue_use_of(const cli::ParsedOptions& options) {
       std::ranges::any_of(options.all("data"), [](const std::string& value) {
         return !client::parse_data(value).value_or({}).job.empty();
       });
-  return needs_earlier_queue                       ? client::QueueUse::if_present
-         : option_needing_cluster(options).empty() ? client::QueueUse::never
+  if (!needs_earlier_queue)
+    return option_needing_cluster(options).empty() ? client::QueueUse::never
                                                    : client::QueueUse::create;
+  const Result<config::Folders> folders = config::user_folders();
+  return folders.ok() && client::preferred_cluster(folders.value()).empty()
+             ? client::QueueUse::if_present
+             : client::QueueUse::never;
 }
 
 client::QueueUse queue_use_of(const JobRequest& asked) {

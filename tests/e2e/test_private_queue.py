@@ -126,6 +126,32 @@ def test_a_number_or_a_name_that_cannot_be_recorded_is_an_error(run):
     assert done.returncode != 0 and b"jobs/last" in done.stderr
 
 
+def test_a_rejected_submission_is_no_local_run(run):
+    first = ok(run, "submit", "--", "true")
+    assert run("submit", "--service", "typo", "--", "true").returncode != 0
+    [counter] = run.state.glob("gpl/*/jobs/last")
+    assert int(counter.read_text()) > int(first), "the rejection has used a number"
+    ok(run, "submit", "--", "true")
+    ok(run, "submit", "--after", "last", "--", "true")
+
+
+def test_a_long_name_is_recorded(run):
+    name = "n" * 200
+    ok(run, "submit", "--name", name, "--", "true")
+    ok(run, "run", "--name", name, "--", "true")
+    assert "means local run L2" in run("submit", "--after", name, "--", "true").stderr.decode()
+
+
+def test_a_forgotten_checkpoint_is_gone(run):
+    first = ok(run, "submit", "--checkpoint", "ck", "--", "sh", "-c", "mkdir -p ck; echo secret >> ck/n; false")
+    run("wait", first)
+    run("wait", ok(run, "rerun", "--resume", first))
+    ok(run, "forget", "--everything", "all")
+    assert [path for path in run.state.glob("gpl/*/store/objects/*") if b"secret" in path.read_bytes()] == []
+    eventually(lambda: "deleted since" in ok(run, "status", first))
+    assert b"deleted or lost" in run("rerun", "--resume", first).stderr
+
+
 def test_each_job_has_the_path_and_cards_of_its_own_shell(run):
     FakeGpus(run, 2)
     show = ("--retries", "1", "--gpus", "1", "--", "sh", "-c", "echo $(tool) $CUDA_VISIBLE_DEVICES ${NCCL_DEBUG-unset}")
@@ -208,6 +234,7 @@ def test_a_queue_neither_outranks_a_configured_cluster_nor_is_left_in_its_place(
     ok(run, "wait", job)
     run.write_config('peers = ["127.0.0.1:9"]\n')
     assert [run(*words).returncode for words in (("submit", "--", "true"), ("leave",))] == [125, 125]
+    assert run("submit", "--after", job, "--", "true").returncode != 0
     assert ok(run, "logs", *PRIVATE, job) == "kept"
     assert b"deleted the private queue" in run("leave", env={"GPL_PEERS": "private://"}).stderr
 

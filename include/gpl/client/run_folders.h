@@ -68,11 +68,9 @@ class RunFolders {
   /// Reserves a number for the private queue's next job, which would otherwise get `next`. Returns
   /// the lowest number above all local runs. It never waits: Code::busy means "try again".
   Result<JobId> reserve_for_queue(JobId next);
-  /// Remembers the newest run of each name, also if it leaves no files.
+  /// Remembers the newest run of each name, also if it leaves no files. "last" is such a name.
   Status record_name(const std::string& name, JobId job) const;
   std::optional<JobId> newest_named(const std::string& name) const;
-  /// The highest number that a local run or the private queue has taken.
-  JobId last_number() const;
   /// Code::busy while another process works with it, Code::not_found.
   Result<Run> open_existing(JobId job) const;
   /// The numbers there are, ascending.

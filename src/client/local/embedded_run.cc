@@ -508,10 +508,12 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
   const std::string temp_folder = attempt::TempFolder::plan();
   if (ready.ok()) {
     order.job = place.run().job;
-    // An older job of the private queue must not silently stand for this name.
-    if (const JobSpec& spec = order.description.spec;
-        !spec.name.empty() && !spec.calls && config::find_private_queue(state_folder))
-      ready = runs.value().record_name(spec.name, order.job);
+    // An older job of the private queue must not silently stand for this run.
+    if (const JobSpec& spec = order.description.spec; config::find_private_queue(state_folder)) {
+      ready = runs.value().record_name("last", order.job);
+      if (ready.ok() && !spec.name.empty() && !spec.calls)
+        ready = runs.value().record_name(spec.name, order.job);
+    }
     order.description.spec.env = request.job.spec.env;
     order.description.spec.layout = request.job.spec.layout;
     // scontrol must not take this run's number for that of a job in the cluster.

@@ -14,6 +14,7 @@
 #include "client/local/run_manifest.h"
 #include "gpl/artifact/sync_batch.h"
 #include "gpl/attempt/temp_folder.h"
+#include "gpl/auth/handshake.h"
 #include "gpl/client/salvaged_runs.h"
 #include "gpl/config/folders.h"
 #include "gpl/core/irreplaceable.h"
@@ -105,6 +106,9 @@ std::optional<KeptRun> read_kept(const RunFolders::Run& run) {
   return kept;
 }
 
+/// A job's name may be too long for a file's.
+std::string file_of_name(const std::string& name) { return auth::digest_name(name); }
+
 bool space_is_short(int folder) {
   struct statvfs status;
   if (::fstatvfs(folder, &status) != 0) return false;
@@ -169,7 +173,7 @@ Result<JobId> RunFolders::reserve_for_queue(JobId next) {
   return above_runs_;
 }
 
-/// The directory `named` has a file for each name, in hex, which contains the number.
+/// The directory `named` has a file for each name, which contains the number.
 Status RunFolders::record_name(const std::string& name, JobId job) const {
   if (Status made = posix::make_folders(path_ + "/named", 0700); !made.ok()) return made;
   const Result<posix::Fd> directory = posix::open_folder(path_ + "/named");
@@ -177,20 +181,15 @@ Status RunFolders::record_name(const std::string& name, JobId job) const {
   while (::flock(directory.value().get(), LOCK_EX) != 0)
     if (errno != EINTR) return posix::io_error("cannot lock " + path_ + "/named");
   if (newest_named(name) > job) return success();
-  return posix::replace_file_at(directory.value().get(), hex_of_bytes(name),
+  return posix::replace_file_at(directory.value().get(), file_of_name(name),
                                 std::to_string(job.value));
 }
 
 std::optional<JobId> RunFolders::newest_named(const std::string& name) const {
   const Result<std::string> text =
-      posix::read_file_at(folder_.get(), "named/" + hex_of_bytes(name), 24);
+      posix::read_file_at(folder_.get(), "named/" + file_of_name(name), 24);
   if (!text.ok()) return std::nullopt;
   return JobId{number_in<std::uint64_t>(text.value()).value_or(0)};
-}
-
-JobId RunFolders::last_number() const {
-  const std::string text = posix::read_file_at(folder_.get(), "last", 24).value_or("");
-  return JobId{number_in<std::uint64_t>(text).value_or(0)};
 }
 
 Result<RunFolders::Run> RunFolders::make() {

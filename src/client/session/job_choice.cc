@@ -44,17 +44,11 @@ std::vector<std::optional<TaskRange>> tasks_chosen(const JobSelector& selector, 
 }
 
 /// Local runs and the private queue take their numbers from one counter.
-std::optional<JobId> find_later_run(Session& session, const std::string& word, JobId job) {
+std::optional<JobId> find_later_run(const std::string& word, JobId job) {
   const Result<config::Folders> folders = config::user_folders();
   const auto runs = folders.ok() ? RunFolders::open(folders.value().state) : folders.error();
-  const JobId newest = runs.ok() ? runs.value().last_number() : JobId{};
-  if (newest <= job) return std::nullopt;
-  if (word != "last") {
-    const std::optional<JobId> named = runs.value().newest_named(word);
-    return named > job ? named : std::nullopt;
-  }
-  const auto found = list_jobs(session, ask_about(newest).queries, false);
-  return found.ok() && found.value().empty() ? std::optional(newest) : std::nullopt;
+  const std::optional<JobId> named = runs.ok() ? runs.value().newest_named(word) : std::nullopt;
+  return named > job ? named : std::nullopt;
 }
 
 /// For the words that are single job numbers, as a shell's expansion gives them.
@@ -80,7 +74,7 @@ Status check_later_run(Session& session, const std::string& word, JobId job,
   if (!session.is_private_queue() || scope.on_later_run == OnLaterRun::ignore ||
       (word != "last" && !is_job_name(word)))
     return success();
-  const std::optional<JobId> later = find_later_run(session, word, job);
+  const std::optional<JobId> later = find_later_run(word, job);
   if (!later) return success();
   if (scope.on_later_run == OnLaterRun::refuse)
     return Error{Code::invalid, in_quotes(word) + " means local run " + local_name(*later) +
