@@ -48,6 +48,7 @@ def test_fair_share_counts_one_person(lab):
     for route in (ONE, TWO):
         ok(laptop, "run", "--", "true", env=route)
     assert [row["name"] for row in json.loads(ok(laptop, "usage", "--json"))["people"]] == ["ana"]
+    assert "  user       ana\n" in ok(laptop, "status", "last")
 
 
 def test_another_user_of_a_shared_login_gains_nothing(lab):

@@ -269,6 +269,7 @@ std::optional<Duration> elapsed_time(const wire::JobSummary& job, Instant now) {
 }
 
 std::string format_user(const wire::JobSummary& job) {
+  if (!job.submitter.counted_as->empty()) return printable(*job.submitter.counted_as);
   return printable(job.user->empty() ? job.submitter_name : *job.user);
 }
 
