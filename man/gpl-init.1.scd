@@ -17,7 +17,7 @@ and the queue continues while it is offline. SSH in *gpl*(1) describes the addre
 . On each host without gpl 0.2.0 or newer, it copies a binary to _~/.local/bin/gpl_.
   Only *--upgrade* replaces a file.
 . It looks for your account's peer on each host, or else for a system worker that you may
-  use. A running peer is left as it is. Your stopped peer is started with its last options. If no
+  use. A running peer is left as it is. Your stopped peer is started. If no
   host has a peer, the first one creates a cluster. Peers of different clusters are an error.
 . It adds the remaining hosts as *gpl peers add* does; see *gpl-peers*(1). You must be an
   administrator of the cluster. For hosts that cannot reach its TCP port, see LINKS.
@@ -107,8 +107,10 @@ An installed service
 
 *gpl worker --detach*
 	The worker does not start at boot. It survives logout unless systemd has
-	*KillUserProcesses=yes*. The options of an earlier detached worker are not remembered, so
-	keep limits in the host's _gpl.toml_.
+	*KillUserProcesses=yes*.
+
+A stopped peer without a service gets its last options and CUDA_VISIBLE_DEVICES again, and a
+coordinator stays one. gpl 0.3.0 did not record them. An installed service has its own options.
 
 gpl cannot detect other site policies, such as a script that ends long-running processes or
 a home directory that is available only during a login.

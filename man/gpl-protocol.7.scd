@@ -1031,7 +1031,7 @@ zeros if there is none.
 if it has started the worker under a service manager. *gpl \_\_service report* prints, for
 the user, whether the peer survives logout and reboot. gpl 0.2.0 has neither, and exits with 2.
 Since 0.4.0, *gpl \_\_service neighbours* names other users' workers. *gpl \_\_service resume*
-starts a stopped peer that had options, or was a coordinator. *gpl \_\_service
+starts a stopped peer that had options, or was a coordinator, and prints its command. *gpl \_\_service
 remove* [*force*] deletes the account's installation. It deletes the credentials of a cluster only if
 *gpl \_\_service prepare-removal* ran before the peer left that cluster.
 *gpl \_\_service links* _STEP_ reads and changes the host's links, and *gpl \_\_service forward*

@@ -52,16 +52,22 @@ Status start_peer(const RemoteInstallation& remote) {
   return started.ok() ? success() : Status(started.error());
 }
 
-Status start_stopped_peers(const std::vector<SetupHost>& hosts, const client::Voice& voice) {
+Status start_stopped_peers(const std::vector<SetupHost>& hosts, bool is_for_removal,
+                           const client::Voice& voice) {
   for (const SetupHost& host : hosts) {
-    if (host.own_peer == PeerId{} || host.remote.run("ssh-relay").ok()) continue;
-    voice.say("starting the worker on " + host.remote.host_name);
-    if (host.remote.supports_links()) {
-      if (const auto resumed = host.remote.run("__service resume"); !resumed.ok())
-        return resumed.error();
-      if (host.remote.run("ssh-relay").ok()) continue;
-    }
-    if (Status started = start_peer(host.remote); !started.ok()) return started;
+    const RemoteInstallation& remote = host.remote;
+    if (host.own_peer == PeerId{} || remote.run("ssh-relay").ok()) continue;
+    voice.say("starting the worker on " + remote.host_name);
+    const Result<std::string> resumed =
+        remote.supports_links() ? remote.run("__service resume") : std::string();
+    // A coordinator offers nothing, so it cannot exceed the last options.
+    if (!resumed.ok() && !(is_for_removal && remote.run("coordinator --detach").ok()))
+      return Error{resumed.error().code,
+                   resumed.error().message + "\nthe worker on " + remote.host_name +
+                       " did not start with its last options. To change them, run 'gpl worker "
+                       "--detach' there"};
+    if (!resumed.ok() || !resumed.value().empty()) continue;
+    if (Status started = start_peer(remote); !started.ok()) return started;
   }
   return success();
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "gpl/cli/output.h"
+#include "gpl/client/cluster.h"
 #include "gpl/core/text.h"
 
 namespace gpl::startup {
@@ -36,13 +37,24 @@ std::string format_link_failure(const SetupHost& source, const SetupHost& target
          " through ssh: " + error.message;
 }
 
-/// A key that stays would still reach the target's peer port, so the user must know.
-void revoke_unused_key(const SetupHost& source, const SetupHost& target) {
-  const auto revoked = target.remote.run("__service links revoke", source.links.public_key);
-  if (revoked.ok()) return;
-  cli::complain("warning: the unused key of " + source.remote.host_name +
-                " may remain in ~/.ssh/authorized_keys on " + target.remote.host_name + ": " +
-                revoked.error().message);
+bool has_ssh_route(const SetupHost& from, const SetupHost& to) {
+  const auto route = std::ranges::find(from.links.routes, to.own_peer, &HostLinks::Route::peer);
+  return from.own_peer != PeerId{} && route != from.links.routes.end() && is_through_ssh(*route);
+}
+
+bool can_be_linked(const SetupHost& source, const SetupHost& target) {
+  return target.own_peer != PeerId{} && target.own_peer != source.own_peer &&
+         target.remote.supports_links();
+}
+
+/// Needs no leader. Returns "" if the peer does not respond.
+std::string cluster_of(const SetupHost& host, const config::Folders& folders) {
+  const client::Voice quiet(true);
+  const auto session = client::need_cluster({false, host.url()}, folders, quiet);
+  const auto status = session.ok()
+                          ? session.value()->ask_for<wire::ClusterStatus>(wire::AskCluster{})
+                          : session.error();
+  return status.ok() ? status.value().cluster : "";
 }
 
 /// Returns the URL by which `source` now reaches the peer of `target`.
@@ -60,18 +72,51 @@ Result<std::string> link_through_ssh(SetupHost& source, const SetupHost& target)
   return step.ok() ? url : step;
 }
 
+void report_ssh_links(const SetupHost& source, const std::vector<std::string>& targets,
+                      const client::Voice& voice) {
+  if (targets.empty()) return;
+  voice.say("linked " + source.remote.host_name + " to " + in_words(targets) +
+            " through ssh. Its new key in ~/.ssh/authorized_keys there reaches only gpl's port");
+}
+
+/// Returns whether the source's key may have been authorized anywhere.
+bool add_missing_routes(SetupHost& source, const std::vector<SetupHost>& hosts,
+                        const config::Folders& folders, const client::Voice& voice) {
+  if (source.links.public_key.empty() && source.links.routes.empty()) return false;
+  bool has_tried = false;
+  std::vector<std::string> linked;
+  for (const SetupHost& target : hosts) {
+    if (!can_be_linked(source, target) || has_route(source, target) || has_route(target, source))
+      continue;
+    if (const std::string cluster = cluster_of(source, folders);
+        cluster.empty() || cluster != cluster_of(target, folders))
+      continue;
+    const bool is_public = !target.links.public_address.empty();
+    const Result<std::string> address =
+        is_public ? target.links.public_address : link_through_ssh(source, target);
+    has_tried |= !is_public;
+    if (address.ok()) source.links.routes.push_back({target.own_peer, address.value()});
+    if (address.ok() && !is_public) linked.push_back(target.remote.host_name);
+  }
+  report_ssh_links(source, linked, voice);
+  return has_tried;
+}
+
 }  // namespace
 
-HostLinks read_links(const RemoteInstallation& remote) {
-  return HostLinks::parse(remote.supports_links() ? remote.run("__service links show").value_or("")
-                                                  : "");
+Result<HostLinks> read_links(const RemoteInstallation& remote) {
+  if (!remote.supports_links()) return HostLinks();
+  const Result<std::string> table = remote.run("__service links show");
+  return table.ok() ? Result(HostLinks::parse(table.value())) : table.error();
 }
 
 Status store_public_addresses(std::vector<SetupHost>& hosts,
                               const std::vector<PublicAddress>& addresses,
                               const client::Voice& voice) {
   for (SetupHost& host : hosts) {
-    if (host.own_peer != PeerId{}) host.links = read_links(host.remote);
+    Result<HostLinks> links = host.own_peer != PeerId{} ? read_links(host.remote) : HostLinks();
+    if (!links.ok()) return links.error();
+    host.links = std::move(links).value();
     const std::string before = host.links.public_address;
     for (const PublicAddress& each : addresses)
       if (each.host == host.remote.host.address()) host.links.public_address = each.address;
@@ -84,7 +129,8 @@ Status store_public_addresses(std::vector<SetupHost>& hosts,
   return success();
 }
 
-Status repair_links(std::vector<SetupHost>& hosts, const client::Voice& voice) {
+Status repair_links(std::vector<SetupHost>& hosts, const config::Folders& folders,
+                    const client::Voice& voice) {
   for (SetupHost& host : hosts) {
     const HostLinks before = host.links;
     for (HostLinks::Route& route : host.links.routes) {
@@ -102,18 +148,10 @@ Status repair_links(std::vector<SetupHost>& hosts, const client::Voice& voice) {
       else
         cli::complain("warning: " + format_link_failure(host, *target, url.error()));
     }
-    for (const SetupHost& target : hosts) {
-      if (host.links.public_key.empty() || target.own_peer == PeerId{} ||
-          target.own_peer == host.own_peer || has_route(host, target) || has_route(target, host))
-        continue;
-      if (const Result<std::string> url = link_through_ssh(host, target); url.ok())
-        host.links.routes.push_back({target.own_peer, url.value()});
-      else
-        revoke_unused_key(host, target);
-    }
-    if (host.links == before) continue;
-    if (Status applied = apply_links(host, voice); !applied.ok()) return applied;
-    settle_links(host, hosts);
+    const bool has_tried = add_missing_routes(host, hosts, folders, voice);
+    if (host.links != before)
+      if (Status applied = apply_links(host, voice); !applied.ok()) return applied;
+    if (host.links != before || has_tried) settle_links(host, hosts);
   }
   return success();
 }
@@ -157,28 +195,35 @@ Status link_host(SetupHost& source, const std::vector<SetupHost>& hosts, bool on
     return Error{Code::not_found, failures.empty() ? "no named host has a worker of your account"
                                                    : joined(failures, "\n")};
   for (const std::string& failure : failures) cli::complain("warning: " + failure);
-  if (!linked.empty())
-    voice.say("linked " + source.remote.host_name + " to " + in_words(linked) +
-              " through ssh. Its new key in ~/.ssh/authorized_keys there reaches only gpl's port");
+  report_ssh_links(source, linked, voice);
   return store_links(source.remote, source.links);
 }
 
 void settle_links(SetupHost& source, std::vector<SetupHost>& hosts) {
   HostLinks& links = source.links;
   if (links.routes.empty() && links.public_key.empty()) return;
-  const bool has_joined = source.own_peer != PeerId{};
-  for (SetupHost& target : hosts) {
-    if (target.own_peer == PeerId{} || &target == &source || links.public_key.empty()) continue;
-    const auto route = std::ranges::find(links.routes, target.own_peer, &HostLinks::Route::peer);
-    if (has_joined && route != links.routes.end() && is_through_ssh(*route)) {
-      target.links.guests[source.own_peer] = links.public_key;
-      if (const Status stored = store_links(target.remote, target.links); !stored.ok())
-        cli::complain("warning: " + stored.error().message);
-    } else {
-      revoke_unused_key(source, target);
-    }
+  const auto warn_unless_done = [](const auto& result, const std::string& context) {
+    if (!result.ok()) cli::complain("warning: " + context + result.error().message);
+  };
+  bool has_revoked = false;
+  for (const SetupHost& target : hosts) {
+    if (links.public_key.empty() || !can_be_linked(source, target) || has_ssh_route(source, target))
+      continue;
+    has_revoked = true;
+    warn_unless_done(target.remote.run("__service links revoke", links.public_key),
+                     "the unused key of " + source.remote.host_name +
+                         " may remain in ~/.ssh/authorized_keys on " + target.remote.host_name +
+                         ": ");
   }
-  if (has_joined) return;
+  for (SetupHost& target : hosts) {
+    if (!has_ssh_route(source, target)) continue;
+    // Hosts that share a home directory share that file.
+    if (has_revoked)
+      warn_unless_done(target.remote.run("__service links authorize", links.public_key), "");
+    target.links.guests[source.own_peer] = links.public_key;
+    warn_unless_done(store_links(target.remote, target.links), "");
+  }
+  if (source.own_peer != PeerId{}) return;
   links = {links.public_address};
   (void)store_links(source.remote, links);
 }

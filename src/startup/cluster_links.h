@@ -14,9 +14,10 @@ Status store_public_addresses(std::vector<SetupHost>& hosts,
                               const client::Voice& voice);
 
 /// Restores the links that no longer work, for example because a container has a new ssh port or
-/// has lost its authorized keys. A host with a key is also linked to those that it has no link
-/// with. Requires that the peers run.
-Status repair_links(std::vector<SetupHost>& hosts, const client::Voice& voice);
+/// has lost its authorized keys. A host with links is also linked to the other hosts of its
+/// cluster. Requires that the peers run.
+Status repair_links(std::vector<SetupHost>& hosts, const config::Folders& folders,
+                    const client::Voice& voice);
 
 /// Deletes the host's routes to peers that are no longer in the cluster, and their keys.
 Status prune_links(SetupHost& host, const wire::ClusterStatus& status, const client::Voice& voice);
@@ -33,6 +34,6 @@ Status link_host(SetupHost& source, const std::vector<SetupHost>& hosts, bool on
 /// takes back its routes and its key instead.
 void settle_links(SetupHost& source, std::vector<SetupHost>& hosts);
 
-HostLinks read_links(const RemoteInstallation& remote);
+Result<HostLinks> read_links(const RemoteInstallation& remote);
 
 }  // namespace gpl::startup

@@ -90,7 +90,7 @@ class ClusterRemoval {
 
   Status remove_peers() {
     if (hosts_.empty()) return success();
-    if (Status started = start_stopped_peers(hosts_, voice_); !started.ok()) return started;
+    if (Status started = start_stopped_peers(hosts_, true, voice_); !started.ok()) return started;
     Result<HostsCluster> cluster = connect_to_cluster(hosts_, folders_, voice_);
     if (!cluster.ok()) return cluster.error();
     cluster.value().session.reset();

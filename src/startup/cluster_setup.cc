@@ -48,10 +48,10 @@ class ClusterSetup {
       return updated;
     const bool is_new = std::ranges::none_of(hosts_, &SetupHost::has_peer);
     const bool grows = !std::ranges::all_of(hosts_, &SetupHost::has_peer);
-    if (Status started = is_new ? create_cluster() : start_stopped_peers(hosts_, voice_);
+    if (Status started = is_new ? create_cluster() : start_stopped_peers(hosts_, false, voice_);
         !started.ok())
       return started;
-    if (Status repaired = repair_links(hosts_, voice_); !repaired.ok()) return repaired;
+    if (Status repaired = repair_links(hosts_, folders_, voice_); !repaired.ok()) return repaired;
     if (Status connected = connect(); !connected.ok()) return connected;
     for (SetupHost& host : hosts_)
       if (Status pruned = prune_links(host, cluster_.status, voice_); !pruned.ok()) return pruned;

@@ -53,6 +53,7 @@ Status repeat_last_start(const std::string& state_directory) {
   if (!arguments.front().empty()) ::setenv("CUDA_VISIBLE_DEVICES", arguments.front().c_str(), 1);
   arguments.front() = posix::started_as();
   arguments.emplace_back("--detach");
+  (void)posix::write_all(STDOUT_FILENO, shell_words(arguments) + "\n");
   std::vector<char*> pointers(arguments.size() + 1);
   for (std::size_t i = 0; i < arguments.size(); ++i) pointers[i] = arguments[i].data();
   ::execv(pointers.front(), pointers.data());

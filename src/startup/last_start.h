@@ -16,8 +16,8 @@ std::vector<std::string> format_worker_options(const cli::ParsedOptions& options
                                                const std::string& directory);
 
 Status record_last_start(const Service& service);
-/// Executes the recorded command with --detach. Succeeds, and does nothing, if that was a plain
-/// `gpl worker`.
+/// Prints the recorded command, and executes it with --detach. Succeeds, and does nothing, if that
+/// was a plain `gpl worker`.
 Status repeat_last_start(const std::string& state_directory);
 
 }  // namespace gpl::startup

@@ -22,7 +22,9 @@ Result<SetupHost> inspect_links(const std::string& url, const config::Folders& f
   if (!remote.ok()) return remote.error();
   if (remote.value().program.empty()) return SetupHost{remote.value()};
   Result<SetupHost> host = inspect_host(remote.value());
-  if (host.ok()) host.value().links = read_links(remote.value());
+  Result<HostLinks> links = host.ok() ? read_links(remote.value()) : host.error();
+  if (!links.ok()) return links.error();
+  host.value().links = std::move(links).value();
   return host;
 }
 
@@ -46,22 +48,30 @@ Status check_links_remain(const std::vector<SetupHost>& leaving, const wire::Clu
            std::ranges::count(leaving, peer, &SetupHost::own_peer) == 0;
   };
   std::set<PeerId> stranded;
-  for (const SetupHost& host : leaving)
-    for (const auto& [peer, key] : read_links(host.remote).guests)
+  bool has_public_address = false;
+  for (const SetupHost& host : leaving) {
+    const Result<HostLinks> links = read_links(host.remote);
+    if (!links.ok()) return links.error();
+    has_public_address |= !links.value().public_address.empty();
+    for (const auto& [peer, key] : links.value().guests)
       if (stays(peer)) stranded.insert(peer);
-  if (stranded.empty() || peers_without_host(status, leaving).size() < 2) return success();
+  }
+  if ((stranded.empty() && !has_public_address) || peers_without_host(status, leaving).size() < 2)
+    return success();
+  std::set<PeerId> linked;
   for (const std::string& url : configured_hosts(folders)) {
     const Result<SetupHost> host = inspect_links(url, folders);
     if (!host.ok() || !stays(host.value().own_peer)) continue;
-    std::vector<PeerId> linked;
-    for (const auto& [peer, key] : host.value().links.guests) linked.push_back(peer);
-    for (const HostLinks::Route& route : host.value().links.routes) linked.push_back(route.peer);
-    for (const PeerId peer : linked) {
-      if (!stays(peer)) continue;
-      stranded.erase(peer);
-      stranded.erase(host.value().own_peer);
-    }
+    const PeerId own = host.value().own_peer;
+    for (const auto& [peer, key] : host.value().links.guests)
+      if (stays(peer)) linked.insert({own, peer});
+    for (const HostLinks::Route& route : host.value().links.routes)
+      if (stays(route.peer))
+        linked.insert({own, route.peer});
+      else
+        stranded.insert(own);
   }
+  for (const PeerId peer : linked) stranded.erase(peer);
   if (stranded.empty()) return success();
   return Error{Code::busy, printable(find_peer_in(status, *stranded.begin())->view.name) +
                                " would lose its link to the cluster. To link the hosts that stay, "

@@ -267,6 +267,12 @@ bool is_unit(const Registration& registration, const std::string& state) {
          state;
 }
 
+/// The package's unit needs no file in the user's directory.
+bool is_installed(const Registration& registration) {
+  return ::access(registration.path.c_str(), F_OK) == 0 ||
+         (registration.is_systemd && is_unit(registration, "enabled"));
+}
+
 Status start_lasting_service() {
   const Result<config::Folders> folders = cli::own_folders();
   if (!folders.ok()) return folders.error();
@@ -281,9 +287,7 @@ Status start_lasting_service() {
     posix::Fd(::open((state + lingering_mark).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600))
         .reset();
   // Installing again would discard the options that the user has chosen.
-  if (::access(registration.path.c_str(), F_OK) == 0 ||
-      (registration.is_systemd && is_unit(registration, "enabled")))
-    return replace_worker(registration, state);
+  if (is_installed(registration)) return replace_worker(registration, state);
   // Without lingering, a service ends with the ssh connection. A detached worker usually does not.
   return lingers.ok() ? install({}, {}) : lingers;
 }
@@ -378,8 +382,8 @@ int resume_worker() {
   const Result<config::Folders> folders = cli::own_folders();
   if (!folders.ok()) return exit_code_of(folders.error());
   const Result<Registration> found = find_registration(folders.value());
-  const bool has_service = found.ok() && ::access(found.value().path.c_str(), F_OK) == 0 &&
-                           check_manager(found.value()).ok();
+  const bool has_service =
+      found.ok() && is_installed(found.value()) && check_manager(found.value()).ok();
   return has_service ? 0 : exit_code_of(repeat_last_start(folders.value().state));
 }
 

@@ -1,8 +1,10 @@
 """Network faults that take minutes. `scripts/test networks` runs them."""
+import os
 import re
+import tempfile
 import time
 
-from conftest import eventually
+from conftest import NOBODY, eventually
 from empty_servers import ALL, files_of_gpl, init, switch_off
 from machines import cluster, machines
 from members import ok
@@ -102,3 +104,24 @@ def test_the_key_of_a_lost_container_is_dropped(gpl):
         eventually(lambda: laptop("peers", "forget", "lab2").returncode == 0)
         init(laptop, "--remove", "--force", "ssh://lab2", code=1)
         assert link_keys(lab1) == []
+
+
+def test_a_public_address_is_a_last_link_too(gpl):
+    with containers(gpl, 3) as (laptop, lab1, _, _):
+        map_port(lab1, 40001, 7457)
+        init(laptop, *ALL[:2], "--address", f"lab1={lab1.host.v4}:40001")
+        init(laptop, ALL[0], ALL[2])
+        assert "would lose its link" in init(laptop, "--remove", ALL[0], code=1)
+        assert "through ssh" in init(laptop, *ALL)
+        init(laptop, "--remove", ALL[0], timeout=120)
+        assert ok(laptop, "run", "--on", "lab3", "--", "hostname") == "lab3"
+
+
+def test_a_failed_link_spares_the_key_in_a_shared_authorized_keys(gpl):
+    with containers(gpl, 3) as (laptop, lab1, lab2, lab3), tempfile.TemporaryDirectory() as shared:
+        os.chown(shared, NOBODY, NOBODY)
+        for server in (lab1, lab2):
+            (server.home / ".ssh").symlink_to(shared)
+        lab3.host.run("ip", "route", "add", "prohibit", lab2.host.v4, check=True)
+        assert "linked lab3 to lab1 through ssh" in init(laptop, *ALL)
+        assert len(link_keys(lab1)) == 2

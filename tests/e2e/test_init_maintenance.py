@@ -44,6 +44,19 @@ def test_a_stopped_peer_returns_with_its_last_options(lab, command):
     assert pathlib.Path(f"/proc/{peer_of(lab2)}/cmdline").read_text().split("\0")[1:-1] == [*command, "--detach"]
 
 
+def test_last_options_that_fail_are_reported_and_block_no_removal(lab):
+    laptop, _, lab2 = lab
+    ok(lab2, "worker", "stop")
+    logs = lab2.home / "logs"
+    logs.mkdir()
+    logs.chmod(0o777)
+    ok(lab2, "worker", "--log", str(logs / "log"), "--detach")
+    ok(lab2, "worker", "stop")
+    logs.rename(lab2.home / "moved")
+    assert "did not start with its last options" in init(laptop, code=1)
+    init(laptop, "--remove", "ssh://lab2")
+
+
 def test_private_queues_block_neither_the_setup_nor_a_forced_removal(gpl):
     with empty_servers(gpl, 2) as (laptop, *servers):
         for machine in (laptop, *servers):

@@ -83,3 +83,13 @@ def test_a_host_that_cannot_be_linked_is_reported_and_leaves_no_key(gpl):
         assert link_keys(lab1) == []
         lab1.sshd.profile.write_text('case "$*" in *"links revoke"*) echo no space >&2; exit 1 ;; esac\n')
         assert "the unused key of lab2 may remain" in init(laptop, *ALL[:2], code=1)
+
+
+def test_a_host_of_another_cluster_is_not_linked_and_an_unread_table_is_kept(gpl):
+    with containers(gpl, 3) as (laptop, lab1, lab2, lab3):
+        init(laptop, ALL[2])
+        init(laptop, *ALL[:2])
+        assert "different clusters" in init(laptop, *ALL[1:], code=1)
+        assert link_keys(lab3) == []
+        lab1.sshd.profile.write_text('case "$*" in *"links show"*) echo unreadable >&2; exit 1 ;; esac\n')
+        assert "unreadable" in init(laptop, *ALL[:2], code=1)
