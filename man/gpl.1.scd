@@ -526,7 +526,7 @@ runs and calls stay local. Where these pages say that something needs a cluster,
 queue is enough, except for *--nodes* above 1, members and pools. *--after*, *--service* and
 *--data* _JOB_:_PATH_ use the queue, but do not create it.
 
-The peer's process is named gpl-queue. It opens no TCP port and creates no key file. It offers what *gpl.toml*(5) says, and
+On Linux, the peer's process is named gpl-queue. It opens no TCP port and creates no key file. It offers what *gpl.toml*(5) says, and
 exits after *queue_idle_time* without a client or an unfinished job. Its history stays, and any
 command that needs the queue starts it again. After a reboot, waiting jobs continue with the
 first such command. The process gpl-queue-watch restarts a peer that crashes, unless six in a row

@@ -66,8 +66,9 @@ def test_a_killed_job_keeps_a_log_of_any_name(node, checkpoint):
 
 
 def test_a_torn_file_that_is_named_like_a_log_is_not_saved(node):
+    """The pause is for the portable back end, whose file times cannot tell a job's first tick from its staging."""
     assert ok(node, "run", "--checkpoint", "ck", *attempts(
-        "mkdir ck; echo whole > ck/state.csv", "exec 3> ck/state.csv; echo x >&3; kill -9 $$",
+        "mkdir ck; echo whole > ck/state.csv", "sleep 0.05; exec 3> ck/state.csv; echo x >&3; kill -9 $$",
         SHOW)) == "ck/state.csv:whole"
 
 
@@ -142,7 +143,7 @@ def test_a_status_file_does_not_displace_the_previous_generation(node):
 
 def test_a_torn_file_of_a_pattern_is_not_the_result(node):
     node("run", "--checkpoint", ".", "--out", "ck", *attempts("mkdir ck; echo whole > ck/state",
-                                                              "exec 3> ck/state; kill -9 $$"))
+                                                              "sleep 0.05; exec 3> ck/state; kill -9 $$"))
     assert contents(node, "ck") == {"state": "whole\n"}
 
 

@@ -8,7 +8,7 @@ import time
 
 import pytest
 from capabilities import require
-from conftest import Peer, eventually, make_git, walk
+from conftest import IS_PORTABLE, Peer, eventually, make_git, walk
 from screens import screen_of
 
 pytestmark = pytest.mark.keeps_files
@@ -328,7 +328,8 @@ def test_each_task_has_its_checkpoint_and_counts_its_tries(peer, run):
     run.bash("mkdir -p runs/ckpt; touch runs/ckpt/staged; for i in $(seq 300); do echo > $i; done")
     script = "cd runs/ckpt; [ $GPL_ATTEMPT != 2 ] || rm staged; touch $GPL_TASK_ID.$GPL_ATTEMPT; [ $GPL_ATTEMPT = 3 ] && echo *"
     out = said(run, "run", "-q", "--array", "0-1", "--retries", "2", "--checkpoint", "./runs/ckpt/", "--", "sh", "-c", script)
-    assert sorted(out.splitlines()) == ["[0] 0.1 0.2 0.3", "[1] 1.1 1.2 1.3"]
+    lines = [line for line in out.splitlines() if not (IS_PORTABLE and "whether that save is whole" in line)]
+    assert sorted(lines) == ["[0] 0.1 0.2 0.3", "[1] 1.1 1.2 1.3"]
     said(run, "get", "1.1", "--into", "got")
     assert run.bash("cd got/runs/ckpt; echo *").stdout == b"1.1 1.2 1.3\n"
     said(run, "forget", "1")

@@ -11,7 +11,7 @@ import subprocess
 import time
 
 import pytest
-from conftest import eventually
+from conftest import IS_PORTABLE, eventually
 from empty_servers import provide
 from fake_gpus import FakeGpus
 from machines import machines
@@ -56,7 +56,7 @@ def test_an_array_starts_a_queue_without_a_port_or_a_key(run):
     assert (done.returncode, done.stderr.decode().count(STARTED)) == (0, 1)
     assert sorted(re.findall(r"\d$", done.stdout.decode(), re.MULTILINE)) == ["0", "1"]
     assert f"pid={peer_of(run)}," not in subprocess.check_output(["ss", "-Hlntup"], text=True)
-    assert pathlib.Path(f"/proc/{peer_of(run)}/comm").read_text() == "gpl-queue\n"
+    assert IS_PORTABLE or pathlib.Path(f"/proc/{peer_of(run)}/comm").read_text() == "gpl-queue\n"
     assert not (run.config / "gpl/cluster.key").exists()
     assert sum(path.lstat().st_blocks * 512 for path in run.state.rglob("*")) < 2_000_000
     assert run("submit", "--", "true").stderr == b""
