@@ -118,10 +118,10 @@ def test_a_public_address_is_a_last_link_too(gpl):
 
 
 def test_a_failed_link_spares_the_key_in_a_shared_authorized_keys(gpl):
-    with containers(gpl, 3) as (laptop, lab1, lab2, lab3), tempfile.TemporaryDirectory() as shared:
+    with containers(gpl, 3) as (laptop, lab1, lab2, _), tempfile.TemporaryDirectory() as shared:
         os.chown(shared, NOBODY, NOBODY)
         for server in (lab1, lab2):
             (server.home / ".ssh").symlink_to(shared)
-        lab3.host.run("ip", "route", "add", "prohibit", lab2.host.v4, check=True)
+        lab2.sshd.profile.write_text('case "$*" in *"links authorize"*) exit 1 ;; esac\n')
         assert "linked lab3 to lab1 through ssh" in init(laptop, *ALL)
         assert len(link_keys(lab1)) == 2
