@@ -234,7 +234,7 @@ def test_a_queue_neither_outranks_a_configured_cluster_nor_is_left_in_its_place(
     ok(run, "wait", job)
     run.write_config('peers = ["127.0.0.1:9"]\n')
     assert [run(*words).returncode for words in (("submit", "--", "true"), ("leave",))] == [125, 125]
-    assert run("submit", "--after", job, "--", "true").returncode != 0
+    assert run("run", "--after", job, "--", "true").returncode == 2
     assert ok(run, "logs", *PRIVATE, job) == "kept"
     assert b"deleted the private queue" in run("leave", env={"GPL_PEERS": "private://"}).stderr
 

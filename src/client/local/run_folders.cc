@@ -167,7 +167,7 @@ Result<JobId> RunFolders::next_number(JobId at_least, bool waits) {
 
 Result<JobId> RunFolders::reserve_for_queue(JobId next) {
   const Result<JobId> number = next_number(next, false);
-  if (!number.ok()) return number;
+  if (!number.ok()) return number.error();
   if (number.value().value != last_reserved_.value + 1) above_runs_ = number.value();
   last_reserved_ = number.value();
   return above_runs_;

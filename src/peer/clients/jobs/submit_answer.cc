@@ -6,6 +6,7 @@
 
 #include "gpl/artifact/checkpoint_paths.h"
 #include "gpl/core/copies.h"
+#include "gpl/core/fair_share.h"
 #include "gpl/core/job_reach.h"
 #include "gpl/core/owner.h"
 #include "gpl/core/service.h"
