@@ -235,7 +235,8 @@ def test_a_long_log_of_a_peer_is_begun_anew(run):
     peer = Peer(run, "--log", log, "--log-level", "info")
     peer.start(wait=False)
     try:
-        eventually(lambda: run("submit", "--no-stage", "--", "true").returncode == 0, 20)
+        eventually(lambda: run("status").returncode == 0, 20)  # An earlier submission would start a private queue.
+        assert run("submit", "--no-stage", "--", "true").returncode == 0
         eventually(lambda: b"was submitted" in log.read_bytes(), 30, "the word of the job")
         assert log.stat().st_size < 1 << 20 and (run.base / "log.old").stat().st_size >= 8 << 20
     finally:
