@@ -73,18 +73,43 @@ Result<std::unique_ptr<client::Session>> open_session(const ParsedOptions& optio
   return client::need_cluster(choice, folders.value(), voice);
 }
 
-Result<std::optional<Instant>> since_of(const ParsedOptions& options) {
-  if (!options.has("since")) return std::optional<Instant>();
-  const std::string text = options.last("since");
+/// Without `checks_day`, February 30 is a day in March.
+static std::optional<Instant> parse_local_time(const std::string& text, bool checks_day) {
   for (const char* form : {"%F", "%F %R", "%F %T", "%FT%R", "%FT%T", "%R", "%T"}) {
     std::tm time{};
     const std::time_t now = posix::wall_clock().since_epoch_ms / 1000;
     ::localtime_r(&now, &time);
     time.tm_hour = time.tm_min = time.tm_sec = 0;
     time.tm_isdst = -1;
-    if (const char* end = ::strptime(text.c_str(), form, &time); end != nullptr && *end == '\0')
-      return std::optional(Instant{std::mktime(&time) * 1000});
+    if (const char* end = ::strptime(text.c_str(), form, &time); end == nullptr || *end != '\0')
+      continue;
+    const int day = time.tm_mday;
+    const Instant at{std::mktime(&time) * 1000};
+    if (!checks_day || time.tm_mday == day) return at;
   }
+  return std::nullopt;
+}
+
+Result<Instant> future_time_of(const ParsedOptions& options, const std::string& name,
+                               Instant start) {
+  const std::string text = options.last(name);
+  const Instant now = posix::wall_clock();
+  if (text == "now") return now;
+  if (const std::optional<Instant> at = parse_local_time(text, true)) {
+    if (*at >= now) return *at;
+    return Error{Code::invalid, "--" + name + " " + in_quotes(text) + " is in the past"};
+  }
+  if (const Result<Duration> later = parse_duration(text); later.ok()) return start + later.value();
+  return Error{Code::invalid,
+               "invalid --" + name + " " + in_quotes(text) +
+                   ": expected a duration such as 30m or 2d, a time such as '2027-03-01 14:00', "
+                   "or 'now'"};
+}
+
+Result<std::optional<Instant>> since_of(const ParsedOptions& options) {
+  if (!options.has("since")) return std::optional<Instant>();
+  const std::string text = options.last("since");
+  if (const std::optional<Instant> at = parse_local_time(text, false)) return at;
   const Result<Duration> ago = parse_duration(text);
   if (!ago.ok())
     return Error{

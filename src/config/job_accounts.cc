@@ -153,7 +153,7 @@ Result<std::string> name_of_owner(const Submitter& owner, PeerId self) {
   const Result<AccountTable> table = read_account_table();
   if (!table.ok()) return table.error();
   // Whether `account` applies is this machine's choice, below.
-  std::string key = owner_of({owner.client, owner.peer, owner.uid, owner.person});
+  std::string key = account_key_of(owner);
   if (table.value().rows.contains(key)) return key;
   if (!key.starts_with("user:")) return reserve_account(key);
   if (owner.peer == self)
@@ -213,6 +213,23 @@ std::optional<Submitter> owner_of_account(std::uint32_t uid, PeerId self) {
   const auto user = number_in<std::uint32_t>(parts[2]);
   if (!peer || !user) return std::nullopt;
   return Submitter{"", PeerId{*peer}, *user};
+}
+
+std::string account_key_of(const Submitter& owner) {
+  return owner_of({owner.client, owner.peer, owner.uid, owner.person});
+}
+
+Result<std::vector<ReservedHome>> list_reserved_homes(PeerId self) {
+  std::vector<ReservedHome> homes;
+  const Result<posix::Fd> directory = posix::open_folder(std::string(system_home) + "/accounts");
+  if (!directory.ok() && directory.error().code == Code::not_found) return homes;
+  const auto names = directory.ok() ? posix::names_in(directory.value().get()) : directory.error();
+  if (!names.ok()) return names.error();
+  for (const std::string& name : names.value())
+    if (const auto uid = number_in<std::uint32_t>(name))
+      if (std::optional<Submitter> owner = owner_of_account(*uid, self))
+        homes.push_back({account_directory(*uid) + "/home", *std::move(owner)});
+  return homes;
 }
 
 }  // namespace gpl::config

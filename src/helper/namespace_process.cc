@@ -7,6 +7,7 @@
 
 #include <array>
 #include <csignal>
+#include <cstdio>
 #include <map>
 #include <utility>
 #include <vector>
@@ -29,6 +30,7 @@ namespace {
 /// A process in uninterruptible sleep outlives SIGKILL: after this long it is reported instead.
 constexpr Duration sweep_timeout = seconds(10);
 constexpr int sweep_interval_ms = 2;
+constexpr int entries_retry_ms = 50;
 
 class NamespaceProcess {
  public:
@@ -43,9 +45,14 @@ class NamespaceProcess {
     respond(opened.ok() ? Result<pid_t>(::getpid()) : opened.error());
     if (!opened.ok()) ::_exit(1);
     while (socket_.valid() || !children_.empty() || !lost_.empty()) {
-      std::array<pollfd, 2> events = {
-          {{socket_.get(), POLLIN, 0}, {signals.value().descriptor(), POLLIN, 0}}};
-      ::poll(events.data(), events.size(), lost_.empty() ? -1 : sweep_interval_ms);
+      std::array<pollfd, 3> events = {{{socket_.get(), POLLIN, 0},
+                                       {signals.value().descriptor(), POLLIN, 0},
+                                       {mount_table_.get(), POLLPRI, 0}}};
+      ::poll(events.data(), events.size(),
+             !lost_.empty()   ? sweep_interval_ms
+             : lacks_entries_ ? entries_retry_ms
+                              : -1);
+      if (events[2].revents != 0 || lacks_entries_) restore_entries();
       if (events[0].revents != 0) obey(receive_request(socket_.get()));
       if (events[1].revents != 0 && signals.value().take_one() != 0) reap();
       if (!lost_.empty()) sweep();
@@ -65,8 +72,19 @@ class NamespaceProcess {
     if (!posix::hide_device_nodes(request.hidden_nvidia, request.hidden_renders))
       return posix::io_error("cannot hide the other GPUs");
     if (!config::is_reserved_id(job_.uid) || job_.home.empty()) return success();
-    const Status added = mounts_.add({Mount::Kind::writable, job_.home, job_.home});
-    return added.ok() ? mounts_.add_account_entries() : added;
+    if (Status added = mounts_.add({Mount::Kind::writable, job_.home, job_.home}); !added.ok())
+      return added;
+    Result<posix::Fd> table = posix::JobMounts::watch_account_entries();
+    if (!table.ok()) return table.error();
+    mount_table_ = std::move(table).value();
+    return mounts_.add_account_entries();
+  }
+
+  /// Without its entry, the account cannot log in to its sessions.
+  void restore_entries() {
+    const Status added = mounts_.add_account_entries();
+    if (!std::exchange(lacks_entries_, !added.ok()) && !added.ok())
+      std::fprintf(stderr, "gpl: %s. Retrying\n", added.error().message.c_str());
   }
 
   void obey(Received received) {
@@ -156,6 +174,8 @@ class NamespaceProcess {
   const ServeAsJob serve_;
   JobAccount job_;
   posix::JobMounts mounts_;
+  posix::Fd mount_table_;  ///< only for a reserved account
+  bool lacks_entries_ = false;
   std::map<pid_t, posix::Fd> children_;  ///< with a copy of each guard's socket
   std::vector<posix::Fd> lost_;          ///< the sockets of killed children, during the sweep
   Instant lost_at_;

@@ -283,9 +283,13 @@ Status start_lasting_service() {
   if (Status reached = check_manager(registration); !reached.ok()) return reached;
   const bool was_lingering = is_lingering();
   Status lingers = registration.is_systemd ? enable_lingering() : success();
-  if (!was_lingering && is_lingering() && config::use_state_folder(state).ok())
-    posix::Fd(::open((state + lingering_mark).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600))
-        .reset();
+  if (!was_lingering && is_lingering() &&
+      !(config::use_state_folder(state).ok() &&
+        posix::Fd(::open((state + lingering_mark).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600))
+            .valid()))
+    cli::complain("warning: cannot create " + state + lingering_mark +
+                  ", so 'gpl init --remove' will leave lingering on. Turn it off then with "
+                  "'loginctl disable-linger'");
   // Installing again would discard the options that the user has chosen.
   if (is_installed(registration)) return replace_worker(registration, state);
   // Without lingering, a service ends with the ssh connection. A detached worker usually does not.

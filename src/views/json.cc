@@ -18,7 +18,7 @@ constexpr std::array counted_codes = {
     ReasonCode::memory_held,    ReasonCode::gpu_none,   ReasonCode::gpu_count,
     ReasonCode::gpu_held,       ReasonCode::gpu_memory, ReasonCode::gpu_memory_unknown,
     ReasonCode::gpu_memory_used};
-static_assert(enumerator_count<ReasonCode> == 39, "a new reason: does it tell counts or bytes?");
+static_assert(enumerator_count<ReasonCode> == 40, "a new reason: does it tell counts or bytes?");
 
 Json figure(const Reason& reason, const std::string& text) {
   // A label's value may be any word.
@@ -183,11 +183,43 @@ Json failing_place_json(const FailingPlace& place) {
       {"peer", place.peer_name}, {"device", or_null(place.device)}, {"failures", place.failures}};
 }
 
+Json action_json(const JobAction& action) {
+  return {{"by", action.by},
+          {"action", action.action},
+          {"detail", or_null(action.detail)},
+          {"at_ms", action.at}};
+}
+
+Json locks_json(const JobOversight& oversight) {
+  const JobChange& ceilings = oversight.ceilings;
+  return {{"hold", oversight.is_hold_locked},
+          {"time_limit_ms", or_null(ceilings.time_limit)},
+          {"priority", or_null(ceilings.priority)},
+          {"task_limit", or_null(*ceilings.task_limit)},
+          {"replicas", or_null(*ceilings.replicas)}};
+}
+
+Json rule_json(const AccessRule& rule) {
+  return {{"number", rule.number},
+          {"device", or_null(rule.device)},
+          {"for", rule.people},
+          {"maintenance", rule.is_maintenance()},
+          {"from_ms", rule.from},
+          {"until_ms", or_null(rule.until)},
+          {"reason", or_null(rule.reason)},
+          {"by", rule.by}};
+}
+
+Json deadline_json(const DrainDeadline& deadline) {
+  return {{"device", or_null(deadline.device)}, {"at_ms", deadline.at}, {"by", deadline.by}};
+}
+
 }  // namespace
 
 Json job_json(const wire::JobSummary& job) {
   const bool has_ended = job.outcome.has_value();
   const JobStatus status = status_of(job);
+  const JobOversight oversight = *job.oversight ? **job.oversight : JobOversight();
   Json json = {
       {"job", job.id},
       {"name", or_null(job.name)},
@@ -222,6 +254,8 @@ Json job_json(const wire::JobSummary& job) {
       {"kept_until_ms", or_null(job.kept_until)},
       {"service", *job.service ? service_json(**job.service) : Json(nullptr)},
       {"failing_places", list_of(*job.failing_places, failing_place_json)},
+      {"changes", list_of(oversight.actions, action_json)},
+      {"locks", locks_json(oversight)},
   };
   if (job.description) add_description(*job.description, json);
   return json;
@@ -256,6 +290,8 @@ Json peer_json(const wire::PeerSummary& peer) {
           {"memory_held_bytes", view.memory_held_bytes},
           {"devices", list_of(view.accelerators, device_json)},
           {"holds", list_of(view.holds, hold_json)},
+          {"reservations", list_of(*view.rules, rule_json)},
+          {"drain_deadlines", list_of(*view.deadlines, deadline_json)},
           {"awaits_gpus", *view.awaits_gpus}};
 }
 
@@ -275,8 +311,9 @@ Json outcome_json(const Outcome& outcome) {
   if (const auto* failed = std::get_if<FailedToStart>(&outcome)) json["message"] = failed->message;
   if (const auto* lost = std::get_if<Lost>(&outcome)) json["message"] = lost->why;
   if (const auto* ended = std::get_if<TimedOut>(&outcome);
-      ended != nullptr && !ended->gpu_idle_limit.is_default()) {
-    json["reason"] = "GPU idle limit";
+      ended != nullptr && !ended->is_time_limit()) {
+    json["reason"] =
+        ended->eviction.is_default() ? "GPU idle limit" : enumerator_name(*ended->eviction);
     json["message"] = format_timeout(*ended);
   }
   if (const auto* killed = std::get_if<Signalled>(&outcome);

@@ -58,6 +58,10 @@ Result<std::unique_ptr<client::Session>> open_session(
 /// What --since says, a time ago or a date and time here; nothing: it was not given.
 Result<std::optional<Instant>> since_of(const ParsedOptions& options);
 
+/// Reads an option that is a local time, "now", or a duration after `start`.
+Result<Instant> future_time_of(const ParsedOptions& options, const std::string& name,
+                               Instant start);
+
 /// The current folder, absolute.
 Result<std::string> current_folder();
 

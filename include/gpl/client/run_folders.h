@@ -70,7 +70,8 @@ class RunFolders {
   Result<JobId> reserve_for_queue(JobId next);
   /// Remembers the newest run of each name, also if it leaves no files. "last" is such a name.
   Status record_name(const std::string& name, JobId job) const;
-  std::optional<JobId> newest_named(const std::string& name) const;
+  /// Returns JobId{} if no run has the name.
+  Result<JobId> newest_named(const std::string& name) const;
   /// Code::busy while another process works with it, Code::not_found.
   Result<Run> open_existing(JobId job) const;
   /// The numbers there are, ascending.

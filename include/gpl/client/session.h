@@ -208,7 +208,8 @@ class Session {
   std::map<std::string, std::vector<wire::Answer>> prefetched_;  ///< by encoded request
   std::uint32_t next_question_ = 1;
   std::optional<JobId> job_;
-  Asked cluster_;  ///< of learn_peers
+  std::set<std::string> notes_;  ///< of submissions; each is printed once
+  Asked cluster_;                ///< of learn_peers
   /// Refusals for a full disk, by request. They are delivered only if no other peer can take over.
   std::map<std::uint32_t, wire::Refused> held_refusals_;
   std::set<PeerId> tried_peers_;

@@ -36,4 +36,8 @@ std::size_t table_width(const TextTable& table);
 /// fit beside its row has the next line. All but the last column is never cut.
 std::string to_text(const TextTable& table, std::optional<std::size_t> width);
 
+/// Quotes as in RFC 4180. With `marks_as_text`, an apostrophe keeps a spreadsheet from evaluating
+/// it.
+std::string csv_cell(std::string text, bool marks_as_text);
+
 }  // namespace gpl::client

@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "gpl/core/confinement.h"
 #include "gpl/core/job.h"
@@ -63,5 +64,14 @@ Result<bool> shares_accounts();
 Result<Isolation> isolation_for(const Submitter& owner, PeerId self);
 /// Returns the owner for whom a reserved account was created.
 std::optional<Submitter> owner_of_account(std::uint32_t uid, PeerId self);
+
+struct ReservedHome {
+  std::string path;
+  Submitter owner;
+};
+/// Lists the homes of this machine's reserved accounts (blocking).
+Result<std::vector<ReservedHome>> list_reserved_homes(PeerId self);
+/// Equal for the submitters that share a reserved account.
+std::string account_key_of(const Submitter& owner);
 
 }  // namespace gpl::config

@@ -7,6 +7,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "gpl/core/feature_level.h"
@@ -40,12 +41,35 @@ struct Account {
   friend bool operator==(const Account&, const Account&) = default;
 };
 
+/// A day in UTC, counted from 1970-01-01.
+using Day = std::int64_t;
+inline constexpr std::int64_t ms_per_day = 86'400'000;
+
+/// Both days are included.
+struct DayRange {
+  Day first = 0;
+  Day last = 0;
+};
+
+/// One person's usage on one day.
+struct DailyUsage {
+  static constexpr FeatureLevel added_in = 5;
+  static constexpr std::size_t max_rows = 50'000;  ///< then the oldest day is dropped
+  Day day = 0;
+  std::string person;
+  std::uint64_t gpu_ms = 0;
+  std::uint64_t cpu_ms = 0;
+  GpuTime gpu_time = {};
+  friend bool operator==(const DailyUsage&, const DailyUsage&) = default;
+};
+
 /// A part of a snapshot. Each part repeats the clock and the defaults.
 struct AccountsPart {
   static constexpr FeatureLevel added_in = 3;
   UsageClock clock;
   QuotaSettings defaults;
-  std::vector<Account> accounts;  ///< by person
+  std::vector<Account> accounts;               ///< by person
+  Hint<5, std::vector<DailyUsage>> days = {};  ///< by day and person
   friend bool operator==(const AccountsPart&, const AccountsPart&) = default;
 };
 
@@ -86,9 +110,15 @@ class Accounts {
                             const ResourceAmounts& planned = {}) const;
   bool is_charging() const { return !uses_.empty(); }
   bool has_usage_to_decay() const;
+  /// Each person's sums over these days, including running work up to `now`.
+  std::map<std::string, DailyUsage> usage_in(DayRange days, Instant now) const;
+  /// Returns the first day on record, if the accounts also have usage from before that day.
+  std::optional<Day> start_of_partial_record(Instant now) const;
 
   const UsageClock& clock() const { return clock_; }
   void set_clock(const UsageClock& clock) { clock_ = clock; }
+  /// Call it before each command once the feature level allows DailyUsage.
+  void start_daily_totals() { keeps_days_ = true; }
   /// Advances the clock to a command's timestamp, if that is plausible.
   void observe(Instant at);
   /// Adopts the leader's time of day, and decays all usage by `elapsed`, which is not negative.
@@ -114,11 +144,14 @@ class Accounts {
   void charge_until(Account& account, std::uint64_t elapsed_ms) const;
   Account& open(std::string_view person);
   bool make_room();
+  DailyUsage& open_day(Day day, std::string_view person);
 
   UsageClock clock_;
   QuotaSettings defaults_;
   std::map<std::string, Account, std::less<>> accounts_;
   std::map<std::string, CurrentUse, std::less<>> uses_;  ///< without empty ones
+  std::map<std::pair<Day, std::string>, DailyUsage> days_;
+  bool keeps_days_ = false;
 };
 
 }  // namespace gpl

@@ -30,10 +30,15 @@ struct Signalled {
   Hint<3, std::optional<LimitExceeded>> exceeded = {};  ///< the reason for a SIGKILL
   friend bool operator==(const Signalled&, const Signalled&) = default;
 };
-/// Its time limit or its GPU idle limit ended it.
+/// Why a machine needs its resources back. See eviction.h.
+enum class EvictionCause : std::uint8_t { none = 0, drain = 1, maintenance = 2 };
+/// Its time limit, its GPU idle limit or an eviction ended it.
 struct TimedOut {
   int signal = 0;  ///< that ended it; 0: it ended by itself when told to, or is not known
   Hint<4, Duration> gpu_idle_limit = {};  ///< set if that limit ended it
+  Hint<5, EvictionCause> eviction = {};
+
+  bool is_time_limit() const { return gpu_idle_limit.is_default() && eviction.is_default(); }
   friend bool operator==(const TimedOut&, const TimedOut&) = default;
 };
 enum class RequeueRequest : std::uint8_t { none = 0, requeue = 1, requeue_and_hold = 2 };

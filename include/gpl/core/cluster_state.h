@@ -174,6 +174,7 @@ struct JobRecord {
   Hint<5, std::map<TaskId, GangTry>> task_gangs = {};
   /// The first two values of TasksEnd::program_build, each with the name of its first worker.
   Hint<5, std::map<std::uint32_t, std::string>> program_builds = {};
+  Hint<5, Boxed<JobOversight>> oversight = {};
 
   /// The cluster's level when the job was submitted. A rule that is introduced at a later level
   /// does not apply to this job.
@@ -262,6 +263,8 @@ struct PlacedTasks {
   Hint<4, std::vector<TaskRange>> requeued = {};
   /// Its former allocation, after command::FreeResources has emptied `allocation`.
   Hint<5, Boxed<Allocation>> freed = {};
+  /// Set with `is_preempted` if tasks that have started end instead of restarting: command::Evict.
+  Hint<5, EvictionCause> eviction = {};
 
   /// The resources on which its tasks run or ran.
   const Allocation& granted() const { return *freed ? **freed : allocation; }
@@ -283,10 +286,11 @@ struct PeerRecord {
   PeerId id;
   std::string life;  ///< its keeper's: only that one begins anything
   PeerOffer offer;
-  Instant up_at;                   ///< since when it is up in this life
-  Instant reported_at;             ///< its last report
-  std::optional<Instant> down_at;  ///< nothing: it answers, as far as is known
-  bool is_given_up = false;        ///< it is down, and is to be forgotten: command::GiveUpPeer
+  Instant up_at;                    ///< since when it is up in this life
+  Instant reported_at;              ///< its last report
+  std::optional<Instant> down_at;   ///< nothing: it answers, as far as is known
+  bool is_given_up = false;         ///< it is down, and is to be forgotten: command::GiveUpPeer
+  Hint<5, AccessRules> rules = {};  ///< by number; some may have ended
   friend bool operator==(const PeerRecord&, const PeerRecord&) = default;
 };
 
@@ -546,6 +550,7 @@ class ClusterState {
   // The peers, by id.
   const PeerRecord* find_peer(PeerId id) const;
   std::vector<PeerId> peers() const;
+  const std::set<PeerId>& peers_with_rules() const;
   /// The peer as the placing functions want it: its offer, and what jobs hold there. Requires a
   /// known peer.
   PeerView view_of(PeerId peer) const;

@@ -10,6 +10,7 @@
 #include "gpl/core/attempt.h"
 #include "gpl/core/id.h"
 #include "gpl/core/job.h"
+#include "gpl/core/job_oversight.h"
 #include "gpl/core/one_of.h"
 #include "gpl/core/peer_view.h"
 #include "gpl/core/pool.h"
@@ -115,17 +116,21 @@ struct Cancel {
   JobId job;
   std::optional<TaskRange> tasks;
   Instant at;
+  Hint<5, Actor> by = {};
   friend bool operator==(const Cancel&, const Cancel&) = default;
 };
 /// Nothing more of the job is placed until it is released.
 struct Hold {
   JobId job;
   Instant at;
+  Hint<5, Actor> by = {};
+  Since<5, bool> locks = {};  ///< sets JobOversight::is_hold_locked
   friend bool operator==(const Hold&, const Hold&) = default;
 };
 struct Release {
   JobId job;
   Instant at;
+  Hint<5, Actor> by = {};
   friend bool operator==(const Release&, const Release&) = default;
 };
 /// A peer reports for work, or what it offers has changed. `life` is its keeper's: another one
@@ -190,6 +195,9 @@ struct Modify {
   JobId job;
   JobChange change;
   Instant at;
+  Hint<5, Actor> by = {};
+  /// The new values become JobOversight::ceilings. Otherwise an administrator's change lifts them.
+  Since<5, bool> locks = {};
 
   friend bool operator==(const Modify&, const Modify&) = default;
 };
@@ -374,6 +382,7 @@ struct Requeue {
   std::optional<TaskRange> tasks;  ///< unset: all
   bool holds = false;              ///< also acts like Hold
   Instant at;
+  Hint<5, Actor> by = {};
   friend bool operator==(const Requeue&, const Requeue&) = default;
 };
 
@@ -428,6 +437,29 @@ struct RecallCalls {
   friend bool operator==(const RecallCalls&, const RecallCalls&) = default;
 };
 
+/// Removes a peer's access rules that have ended, and those with these numbers. Then adds one,
+/// which replaces a rule with the same start and either the same people or the same end.
+struct ChangeRules {
+  static constexpr FeatureLevel added_in = 5;
+  PeerId peer;
+  std::vector<std::uint32_t> removed;
+  std::optional<AccessRule> added;
+  Instant at;
+  friend bool operator==(const ChangeRules&, const ChangeRules&) = default;
+};
+
+/// Stops an assignment, or all nodes of its gang, for a drain or for maintenance. A job that can be
+/// restarted is queued again as after Preempt, and any other attempt ends as TimedOut. Has no
+/// effect if the assignment has ended or is stopping.
+struct Evict {
+  static constexpr FeatureLevel added_in = 5;
+  PlacingName placing;
+  EvictionCause cause = EvictionCause::drain;
+  std::string by;
+  Instant at;
+  friend bool operator==(const Evict&, const Evict&) = default;
+};
+
 }  // namespace gpl::command
 
 namespace gpl {
@@ -442,17 +474,17 @@ inline constexpr AddedEnumerator<CopyKind> added<CopyKind::checkpoint> = {4, Cop
 
 /// In the order of their numbers in the log: append only.
 struct Commands
-    : Alternatives<command::Submit, command::Place, command::PlaceGang, command::Start,
-                   command::Report, command::Cancel, command::Hold, command::Release,
-                   command::PeerUp, command::PeerDown, command::PeerForgotten, command::LeasesOver,
-                   command::Prune, command::SetFeatureLevel, command::SetEpoch, command::Modify,
-                   command::Withdraw, command::Checkpoint, command::GiveUpPeer, command::Copied,
-                   command::SetReadiness, command::ReplaceReplicas, command::Wake,
-                   command::SetQuota, command::UsageTick, command::Preempt, command::ChangeRoster,
-                   command::RecordAction, command::ChangePool, command::PlaceAhead,
-                   command::SetGpuIdleness, command::SetHistoryLimits, command::Requeue,
-                   command::BeginJobs, command::FreeResources, command::AddGpuTime,
-                   command::RepeatSubmit, command::RecallCalls> {};
+    : Alternatives<
+          command::Submit, command::Place, command::PlaceGang, command::Start, command::Report,
+          command::Cancel, command::Hold, command::Release, command::PeerUp, command::PeerDown,
+          command::PeerForgotten, command::LeasesOver, command::Prune, command::SetFeatureLevel,
+          command::SetEpoch, command::Modify, command::Withdraw, command::Checkpoint,
+          command::GiveUpPeer, command::Copied, command::SetReadiness, command::ReplaceReplicas,
+          command::Wake, command::SetQuota, command::UsageTick, command::Preempt,
+          command::ChangeRoster, command::RecordAction, command::ChangePool, command::PlaceAhead,
+          command::SetGpuIdleness, command::SetHistoryLimits, command::Requeue, command::BeginJobs,
+          command::FreeResources, command::AddGpuTime, command::RepeatSubmit, command::RecallCalls,
+          command::ChangeRules, command::Evict> {};
 using Command = OneOf<Commands>;
 
 /// "submit", "place gang", ...

@@ -40,6 +40,7 @@ struct Placements {
   std::vector<command::ReplaceReplicas> replacements = {};
   std::vector<command::Preempt> preemptions = {};
   std::vector<command::PlaceAhead> ahead = {};
+  std::vector<command::Evict> evictions = {};
 };
 /// Where waiting tasks are to start. Must not place on a peer that is down.
 using PlacementRule = std::function<Placements(const ClusterState&, Instant)>;

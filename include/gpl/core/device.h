@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <compare>
 #include <cstdint>
 #include <optional>
@@ -119,6 +120,12 @@ inline bool is_serviceable(const Accelerator& device) {
 /// Whether the card takes no new jobs for now.
 inline bool is_withdrawn(const Accelerator& device) {
   return *device.outage != DeviceOutage::none || *device.drained;
+}
+/// Whether the card with this ID is drained, or any card if `device` is empty.
+inline bool has_drained_card(const std::vector<Accelerator>& cards, const std::string& device) {
+  return std::ranges::any_of(cards, [&](const Accelerator& card) {
+    return *card.drained && (device.empty() || card.id == device);
+  });
 }
 /// Whether the card's used memory excludes that of CPU jobs.
 inline bool has_own_usage(const Accelerator& device) {

@@ -22,6 +22,15 @@ ResourceAmounts amounts_of(const Allocation& allocation);
 /// The resources that one task needs, or all required nodes of a gang.
 ResourceAmounts demand_of(const JobDescription& job);
 
+/// The person for whom a new job counts. The result points into the arguments.
+std::string_view person_of(const ClusterState& state, const Submitter& submitter,
+                           const JobDescription& job);
+/// Gives the job the time limit and the memory that it does not name. Returns a sentence for the
+/// submitter, or "" if nothing was added.
+std::string apply_defaults(const Quota& quota, JobDescription& job);
+/// Returns Code::denied if a job with this time limit exceeds the person's maximum.
+Status check_max_time(const Quota& quota, std::string_view person,
+                      const std::optional<Duration>& limit);
 /// Returns Code::denied if the job alone exceeds a cap of its owner.
 Status check_fits_quota(const ClusterState& state, const Submitter& submitter,
                         const JobDescription& job);

@@ -54,7 +54,11 @@ enum class ReasonCode {
   container_runtime,
   failing,  ///< the job's tasks keep failing there, and not elsewhere
   same_path,
+  reserved,  ///< by an AccessRule
 };
+template <>
+inline constexpr AddedEnumerator<ReasonCode> added<ReasonCode::reserved> = {5, ReasonCode::closed,
+                                                                            true};
 template <>
 inline constexpr AddedEnumerator<ReasonCode> added<ReasonCode::same_path> = {
     5, ReasonCode::environment_missing, true};

@@ -27,7 +27,7 @@ std::map<AttemptId, JobId> plan_idle_stops(const ClusterState& state, Instant no
 
 /// Returns the text for the status of an idle or stopping assignment, and "" for any other.
 std::string format_idleness(const ClusterState& state, const PlacedTasks& placed);
-/// Returns "time limit reached", or the same for the GPU idle limit with its reason.
+/// Returns "time limit reached", or the same for the GPU idle limit or an eviction.
 std::string format_timeout(const TimedOut& outcome);
 
 /// Times the idleness of one worker's attempts. A new instance starts every count from zero,

@@ -38,7 +38,14 @@ enum class JobReason {
   environment,   ///< its environment is being built from a lock file
   begin_time,    ///< its --begin has not come
   requeued,      ///< it is stopping in order to be queued again
+  reserved,      ///< an access rule keeps it from a machine on which it would fit
+  drain,         ///< it runs on a machine or card that is draining, or is due for maintenance
 };
+template <>
+inline constexpr AddedEnumerator<JobReason> added<JobReason::reserved> = {5, JobReason::resources,
+                                                                          true};
+template <>
+inline constexpr AddedEnumerator<JobReason> added<JobReason::drain> = {5, JobReason::none, true};
 template <>
 inline constexpr AddedEnumerator<JobReason> added<JobReason::gpu_idle> = {4, JobReason::none, true};
 template <>

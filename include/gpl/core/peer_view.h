@@ -40,6 +40,14 @@ struct LoadHold {
   friend bool operator==(const LoadHold&, const LoadHold&) = default;
 };
 
+/// The time at which a draining machine or card stops its remaining jobs.
+struct DrainDeadline {
+  std::string device;  ///< "": the machine
+  Instant at;          ///< by that machine's clock
+  std::string by;
+  friend bool operator==(const DrainDeadline&, const DrainDeadline&) = default;
+};
+
 /// A peer as the placing side knows it: its last report, and what jobs hold there.
 struct PeerView {
   std::string name;
@@ -59,6 +67,8 @@ struct PeerView {
   std::optional<Instant> unreachable_since;  ///< nothing: it answers
   std::vector<ContentId> data = {};
   Hint<4, bool> awaits_gpus = {};  ///< as in PeerOffer
+  Hint<5, AccessRules> rules = {};
+  Hint<5, std::vector<DrainDeadline>> deadlines = {};
 };
 
 /// Whether `--on` with this word means the peer: by its name, which several may have, or its id.
@@ -134,6 +144,7 @@ struct PeerOffer {
   Hint<4, bool> is_leaving = {};  ///< other peers should take over its data
   Hint<4, PeerLinks> links = {};
   Hint<5, std::vector<PathCheck>> path_checks = {};
+  Hint<5, std::vector<DrainDeadline>> deadlines = {};
   friend bool operator==(const PeerOffer&, const PeerOffer&) = default;
 };
 
@@ -162,6 +173,7 @@ inline PeerView view_of(const PeerOffer& offer) {
   view.closed = offer.closed;
   view.data = offer.data;
   view.awaits_gpus = offer.awaits_gpus;
+  view.deadlines = offer.deadlines;
   return view;
 }
 

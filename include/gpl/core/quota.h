@@ -5,8 +5,11 @@
 #include <limits>
 #include <optional>
 #include <string>
+#include <string_view>
 
+#include "gpl/core/feature_level.h"
 #include "gpl/core/result.h"
+#include "gpl/core/time.h"
 
 /// The shares and caps that administrators set.
 namespace gpl {
@@ -23,10 +26,19 @@ ResourceAmounts operator-(const ResourceAmounts& a, const ResourceAmounts& b);
 
 inline constexpr std::uint64_t no_cap = std::numeric_limits<std::uint64_t>::max();
 
+/// The values for each job of a person. `no_cap` means that there is none.
+struct JobLimits {
+  std::uint64_t default_time_ms = no_cap;
+  std::uint64_t max_time_ms = no_cap;
+  std::uint64_t default_memory_bytes = no_cap;
+  friend bool operator==(const JobLimits&, const JobLimits&) = default;
+};
+
 /// The values that apply to one person.
 struct Quota {
   std::uint64_t share = 1;
   ResourceAmounts caps = {no_cap, no_cap, no_cap};
+  Hint<5, JobLimits> job = {};
   friend bool operator==(const Quota&, const Quota&) = default;
 };
 
@@ -38,6 +50,10 @@ struct QuotaSettings {
   std::optional<std::uint64_t> gpus = {};  ///< each cap may be `no_cap`
   std::optional<std::uint64_t> cpus = {};
   std::optional<std::uint64_t> memory_bytes = {};
+  // As in JobLimits.
+  Since<5, std::optional<std::uint64_t>> default_time_ms = {};
+  Since<5, std::optional<std::uint64_t>> max_time_ms = {};
+  Since<5, std::optional<std::uint64_t>> default_memory_bytes = {};
   friend bool operator==(const QuotaSettings&, const QuotaSettings&) = default;
 };
 
@@ -55,6 +71,10 @@ Status validate(const QuotaChange& change);
 
 /// Returns one line, such as "set the quota of ana: share 2, gpus 4, memory none".
 std::string format_quota_change(const QuotaChange& change);
+
+/// Both return "none" for `no_cap`.
+std::string format_time_limit(std::uint64_t ms);
+std::string format_memory_limit(std::uint64_t bytes);
 
 /// Whether `demand` can be added to `used`. Only the resources that it needs are checked. Work
 /// without a CPU is gpl's own, and always fits.

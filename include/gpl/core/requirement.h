@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "gpl/core/access_rule.h"
 #include "gpl/core/boxed.h"
 #include "gpl/core/container.h"
 #include "gpl/core/device.h"
@@ -85,6 +86,7 @@ struct AvoidedPlace {
 struct Avoidance {
   bool busy_gpus = false;  ///< cards that are busy and whose worker leaves the choice to gpl
   std::vector<AvoidedPlace> places = {};
+  Hint<5, std::optional<Claimant>> claimant = {};  ///< without one, access rules are ignored
   friend bool operator==(const Avoidance&, const Avoidance&) = default;
 };
 

@@ -136,6 +136,7 @@ struct AuditEvent {
   std::string by;
   std::string action;  ///< the name of the command: "invite", "drain"
   std::string subject;
+  Hint<5, JobId> job = {};  ///< set if the event also goes into that job's JobOversight
   friend bool operator==(const AuditEvent&, const AuditEvent&) = default;
 };
 

@@ -67,6 +67,7 @@ class Scheduler {
     std::vector<command::ReplaceReplicas> replacements;  ///< before `places`
     std::vector<command::Preempt> preemptions;
     std::vector<command::PlaceAhead> ahead;
+    std::vector<command::Evict> evictions;
   };
   /// Requires checks > 0, and that what the pass before has placed is in the state, or given up.
   /// `away`: peers that get nothing, though the state does not yet say that they are down.

@@ -14,6 +14,7 @@
 #include "gpl/core/attempt.h"
 #include "gpl/core/cluster_state.h"
 #include "gpl/core/command.h"
+#include "gpl/core/eviction.h"
 #include "gpl/core/held_attempts.h"
 #include "gpl/core/id.h"
 #include "gpl/core/peer_view.h"
@@ -118,7 +119,7 @@ struct WorkerOutput {
 /// without input or output: feed it events, `look`, take the output, perform it.
 ///
 /// It touches nothing before all of the keeper is known, and only while the state is known to have
-/// been current a moment ago.
+/// been current a moment ago. A hand-back and a drain's deadline do not wait for that.
 class Worker {
  public:
   /// `number`: drawn at random.
@@ -216,6 +217,8 @@ class Worker {
   };
 
   void ask(Moment now);
+  void evict_without_cluster(const WorkerView& view);
+  void report_eviction(const WorkerView& view, const PlacedTasks& placed);
   bool awaits_recall(const WorkerView& view, const PlacedTasks& placed);
   bool awaits_signal(const WorkerView& view, Known& known);
   Outcome outcome_to_report(const ClusterState& state, const JobRecord& job,
@@ -280,7 +283,8 @@ class Worker {
   std::uint64_t ends_ = 0;              ///< in these
   Moment reported_at_;                  ///< the last time
   std::map<PlacingName, Row> rows_;
-  std::map<AttemptId, bool> slot_has_rival_;  ///< in this look
+  std::map<PlacingName, std::string> evicted_by_;  ///< stopped before the cluster could record it
+  std::map<AttemptId, bool> slot_has_rival_;       ///< in this look
   Moment report_at_;
   Moment wake_at_;
   WorkerOutput output_;

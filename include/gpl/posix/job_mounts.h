@@ -36,8 +36,11 @@ class JobMounts {
   Status add(const JobMount& mount);
   /// Returns a child that waits for the sync with which an overlay ends, or -1.
   pid_t remove(const std::string& path);
-  /// Adds the job's account to this namespace's copies of /etc/passwd and /etc/group.
+  /// Adds the job's account to this namespace's copies of /etc/passwd and /etc/group. A program
+  /// that replaces one of those files, as useradd does, unmounts its copy. Call this again then.
   Status add_account_entries() const;
+  /// Returns a descriptor that reports POLLPRI when that may have happened.
+  static Result<Fd> watch_account_entries();
 
  private:
   std::string relative(const std::string& path) const;

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "gpl/core/access_rule.h"
 #include "gpl/core/feature_level.h"
 #include "gpl/core/time.h"
 
@@ -16,7 +17,10 @@ namespace gpl::wire {
 struct DrainPeer {
   std::string peer;
   bool wait = true;
-  Since<4, std::string> device = {};  ///< only this card, such as "cuda:1"
+  Since<4, std::string> device = {};                ///< only this card, such as "cuda:1"
+  Since<5, std::optional<Duration>> deadline = {};  ///< from now; see gpl/core/eviction.h
+  Hint<5, bool> lists_jobs = {};  ///< a JobList with the remaining jobs precedes the last response
+  Hint<5, std::string> by = {};   ///< only from a peer that passes the request on
 };
 struct ResumePeer {
   std::string peer;
@@ -42,6 +46,15 @@ struct SetHistoryLimits {
   static constexpr FeatureLevel added_in = 4;
   std::optional<Duration> age;
   std::optional<std::uint64_t> jobs;
+};
+
+/// Only for administrators. See command::ChangeRules. The peer sets the rule's author, and its
+/// start if that has passed. Answered with Done or Refused.
+struct ChangeRules {
+  static constexpr FeatureLevel added_in = 5;
+  std::string peer;  ///< its name, or its id in hex
+  std::vector<std::uint32_t> removed;
+  std::optional<AccessRule> added;
 };
 
 /// Precedes the last response to LeaveCluster.

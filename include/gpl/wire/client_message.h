@@ -34,7 +34,8 @@ struct Questions
                    RotateKey, AskMembers, AskAuditTrail, AskTrustedMachines, AskGangKey, SetQuota,
                    AskUsage, AddPool, ControlPool, AskPools, AskPoolLog, HandOver, AskLoad,
                    AskResources, KeepResources, AskStatistics, RecordCheckpoint, SetHistoryLimits,
-                   AskTasks, AskQueue, RequeueJob, AskGrant, ProveDevice> {};
+                   AskTasks, AskQueue, RequeueJob, AskGrant, ProveDevice, ChangeRules, ClearHome> {
+};
 using Question = OneOf<Questions>;
 struct ClientMessage {
   std::uint32_t question = 0;

@@ -33,6 +33,7 @@ struct CancelJob {
 };
 struct HoldJob {
   JobId job;
+  Since<5, bool> locks = {};  ///< as in command::Hold
 };
 struct ReleaseJob {
   JobId job;
@@ -84,6 +85,7 @@ struct AskSecrets {
 struct ModifyJob {
   JobId job;
   JobChange change;
+  Since<5, bool> locks = {};  ///< as in command::Modify
 };
 
 /// A submit is not wanted any more. Answered with Done once it has made no job, or a cancelled one.
@@ -106,6 +108,7 @@ struct RequeueJob {
 };
 struct Submitted {
   JobId job;
+  Hint<5, std::string> note = {};  ///< names the defaults that the job got from its quota
 };
 struct SecretsAre {
   std::vector<Secret> secrets;

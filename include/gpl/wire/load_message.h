@@ -57,6 +57,9 @@ struct PeerLoad {
   std::uint64_t commit_index = 0;
   std::vector<FollowerLag> followers;                ///< only from the leader
   Hint<4, std::optional<Duration>> loop_delay = {};  ///< the longest in the last one to two minutes
+  /// The disk of its state directory, and the part that is free beyond the reserve. 0: unknown.
+  Hint<5, std::uint64_t> disk_bytes = {};
+  Hint<5, std::uint64_t> disk_usable_bytes = {};
 };
 
 /// A job that holds a GPU.

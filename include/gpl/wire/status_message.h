@@ -13,6 +13,7 @@
 #include "gpl/core/finding.h"
 #include "gpl/core/id.h"
 #include "gpl/core/job.h"
+#include "gpl/core/job_oversight.h"
 #include "gpl/core/job_status.h"
 #include "gpl/core/peer_view.h"
 #include "gpl/core/run_record.h"
@@ -48,6 +49,8 @@ struct AskExplanation {
   Requirement requirement;                           ///< without a job
   Hint<3, std::optional<Duration>> time_limit = {};  ///< without a job
   Hint<5, bool> estimates_start = {};                ///< with a job: requests Explanation::start
+  /// Without a job: whether it would be. If this is absent, rules and quotas' defaults are ignored.
+  Hint<5, std::optional<bool>> is_preemptible = {};
 };
 /// What is wrong with the peer that is asked. Answered with Health.
 struct AskHealth {};
@@ -106,6 +109,7 @@ struct JobSummary {
   Hint<4, bool> is_call = {};        ///< of a Python function; in a JobList
   Hint<4, Boxed<RunRecord>> record = {};   ///< only together with `description`
   Hint<5, std::string> save_failure = {};  ///< why the last checkpoint was not saved
+  Hint<5, Boxed<JobOversight>> oversight = {};
 };
 struct JobList {
   std::vector<JobSummary> jobs;

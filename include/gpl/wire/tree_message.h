@@ -10,6 +10,7 @@
 #include "gpl/core/id.h"
 #include "gpl/core/requirement.h"
 #include "gpl/core/shared_bytes.h"
+#include "gpl/core/submitter.h"
 #include "gpl/core/time.h"
 
 /// Uploads, transfers and listings of trees and chunks.
@@ -98,6 +99,14 @@ struct AskData {
   /// With `remove`, instead of `tree`: the inputs of all ended jobs, unless they are pinned.
   Since<4, bool> all_unused = {};
 };
+/// Deletes the contents of a person's homes on system workers. Answered with DataSets, whose
+/// `usage` has the homes that were cleared.
+struct ClearHome {
+  static constexpr FeatureLevel added_in = 5;
+  std::string person;     ///< "": the caller. Only an administrator may name another person
+  std::string peer;       ///< its name; "": all that can be reached
+  Submitter caller = {};  ///< only from a peer that passes the request on
+};
 /// Whether there is a Python environment in that folder. Answered with EnvironmentFound.
 struct FindEnvironment {
   std::string folder;
@@ -140,6 +149,11 @@ struct HeldData {
   Instant used_at;
   bool pinned = false;
 };
+/// The home directory of a generated account.
+struct HomeUsage {
+  std::string person;
+  std::uint64_t bytes = 0;
+};
 /// The space that a peer's state directory takes on its disk.
 struct DiskUsage {
   std::string peer;
@@ -149,8 +163,18 @@ struct DiskUsage {
   std::uint64_t other_bytes = 0;
   std::uint64_t free_bytes = 0;
   bool is_complete = true;  ///< otherwise measuring took too long, and the sizes are lower bounds
-  std::uint64_t caches_bytes = 0;  ///< the cache directories of jobs
+  std::uint64_t caches_bytes = 0;              ///< the cache directories of jobs
+  Hint<5, std::vector<HomeUsage>> homes = {};  ///< outside the state directory; the largest first
 };
+inline std::uint64_t homes_bytes(const DiskUsage& usage) {
+  std::uint64_t bytes = 0;
+  for (const HomeUsage& home : *usage.homes) bytes += home.bytes;
+  return bytes;
+}
+inline std::uint64_t total_bytes(const DiskUsage& usage) {
+  return usage.inputs_bytes + usage.jobs_bytes + usage.copies_bytes + usage.caches_bytes +
+         usage.other_bytes + homes_bytes(usage);
+}
 struct DataSets {
   std::vector<HeldData> held;
   std::vector<std::string> problems;  ///< for a person: what was not done, and why

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,6 +21,7 @@ struct SetQuota {
 /// Answered with UsageReport.
 struct AskUsage {
   static constexpr FeatureLevel added_in = 3;
+  Since<5, std::optional<DayRange>> days = {};  ///< limits the hours in the report
 };
 
 struct PersonUsage {
@@ -36,7 +38,8 @@ struct PersonUsage {
 struct UsageReport {
   static constexpr FeatureLevel added_in = 3;
   Quota defaults;
-  std::vector<PersonUsage> people;  ///< by name
+  std::vector<PersonUsage> people;             ///< by name
+  Hint<5, std::optional<Day>> first_day = {};  ///< set if the requested days have unrecorded usage
 };
 
 }  // namespace gpl::wire

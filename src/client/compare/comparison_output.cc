@@ -14,15 +14,10 @@ bool is_time_column(const ComparisonColumn& column) {
   return column.kind == ComparisonColumn::Kind::detail && column.key == "time";
 }
 
-/// Quotes as in RFC 4180. An apostrophe keeps a spreadsheet from evaluating text as a formula.
-std::string spreadsheet_cell(std::string text) {
+std::string spreadsheet_cell(const std::string& text) {
   const std::optional<double> number = views::table_number(text);
   if (number && std::isfinite(*number)) return text;
-  if (trimmed(text).find_first_of("=+-@") == 0) text.insert(text.begin(), '\'');
-  if (text.find_first_of(",;\"\t\r\n") == std::string::npos && trimmed(text) == text) return text;
-  std::string quoted = "\"";
-  for (const char c : text) quoted.append(c == '"' ? 2 : 1, c);
-  return quoted + '"';
+  return csv_cell(text, trimmed(text).find_first_of("=+-@") == 0);
 }
 
 Json metric_json(const std::string& text) {

@@ -46,8 +46,8 @@ std::string format_unanswered(const Outcome& outcome) {
                           ::strsignal(posix::to_local_signal(by.signal)) + ")";
                  },
                  [](const TimedOut& ended) {
-                   return ended.gpu_idle_limit.is_default() ? "the time limit was reached"
-                                                            : format_timeout(ended);
+                   return ended.is_time_limit() ? "the time limit was reached"
+                                                : format_timeout(ended);
                  },
                  [](const Cancelled&) -> std::string { return "the call was cancelled"; },
                  [](const FailedToStart& failed) { return failed.message; },

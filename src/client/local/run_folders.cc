@@ -180,16 +180,19 @@ Status RunFolders::record_name(const std::string& name, JobId job) const {
   if (!directory.ok()) return directory.error();
   while (::flock(directory.value().get(), LOCK_EX) != 0)
     if (errno != EINTR) return posix::io_error("cannot lock " + path_ + "/named");
-  if (newest_named(name) > job) return success();
+  // A damaged record is replaced.
+  if (newest_named(name).value_or(JobId{}) > job) return success();
   return posix::replace_file_at(directory.value().get(), file_of_name(name),
                                 std::to_string(job.value));
 }
 
-std::optional<JobId> RunFolders::newest_named(const std::string& name) const {
-  const Result<std::string> text =
-      posix::read_file_at(folder_.get(), "named/" + file_of_name(name), 24);
-  if (!text.ok()) return std::nullopt;
-  return JobId{number_in<std::uint64_t>(text.value()).value_or(0)};
+Result<JobId> RunFolders::newest_named(const std::string& name) const {
+  const std::string file = "named/" + file_of_name(name);
+  const Result<std::string> text = posix::read_file_at(folder_.get(), file, 24);
+  if (!text.ok() && text.error().code == Code::not_found) return JobId{};
+  if (const auto number = text.ok() ? number_in<std::uint64_t>(text.value()) : std::nullopt)
+    return JobId{*number};
+  return Error{Code::io, path_ + "/" + file + " is " + (text.ok() ? "damaged" : "unreadable")};
 }
 
 Result<RunFolders::Run> RunFolders::make() {

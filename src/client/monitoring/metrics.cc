@@ -51,6 +51,10 @@ void add_cluster_metrics(const wire::ClusterStatus& status, const PeerLabels& na
             with_label(with_label(labels, "version", *peer.version), "role", peer.part), 1);
     out.add({"peer_up", "Whether the peer is reachable."}, labels,
             state != wire::PeerState::unreachable && state != wire::PeerState::given_up);
+    out.add({"peer_closed", "Whether the peer takes no new jobs, for any reason."}, labels,
+            !peer.view.closed.empty());
+    out.add({"peer_draining", "Whether the peer is draining or drained."}, labels,
+            peer.view.closed == draining_word);
     out.add({"peer_awaits_gpus", "Whether the peer is waiting for its driver to list GPUs."},
             labels, *peer.view.awaits_gpus);
     out.add({"peer_cpus", "CPUs that the peer offers."}, labels, peer.cpus_lent);
@@ -78,6 +82,12 @@ void add_peer_load_metrics(const MetricSources& sources, const PeerLabels& names
     if (*load.loop_delay)
       out.add({"loop_delay_seconds", "The longest recent delay of the peer's event loop."}, labels,
               static_cast<double>((*load.loop_delay)->count_ms) / 1000);
+    if (*load.disk_bytes > 0) {
+      out.add({"peer_disk_bytes", "The size of the disk of the peer's state directory."}, labels,
+              *load.disk_bytes);
+      out.add({"peer_disk_usable_bytes", "Free space there. At 0, the peer takes no jobs."}, labels,
+              *load.disk_usable_bytes);
+    }
     out.add({"raft_term", "The peer's Raft term."}, labels, load.term);
     out.add({"raft_commit_index", "The peer's Raft commit index."}, labels, load.commit_index);
     if (leader == peers.end() || leader->id != load.peer) continue;

@@ -37,23 +37,34 @@ namespace {
 
 constexpr int most_connections = 5;
 
-void say_outcome(const RunReport& report, const JobSpec& spec, const Voice& voice) {
+/// Returns " by NAME" if somebody other than its owner has cancelled the job.
+std::string format_canceller(Session& session, JobId job) {
+  const auto list = session.ask_for<wire::JobList>(ask_about(job));
+  return list.ok() && !list.value().jobs.empty()
+             ? format_author(list.value().jobs.front().oversight->get(), "cancel")
+             : "";
+}
+
+void say_outcome(Session& session, const RunReport& report, const JobSpec& spec,
+                 const Voice& voice) {
   const std::string job = name_of_job(report.job);
-  std::visit(Overloaded{[](const Exited&) {}, [](const Signalled&) {},
-                        [&](const TimedOut& ended) {
-                          if (!ended.gpu_idle_limit.is_default())
-                            return voice.say(job + " was stopped: " + format_timeout(ended));
-                          voice.say("the time limit" +
-                                    (spec.time_limit ? " of " + format_duration(*spec.time_limit)
-                                                     : std::string()) +
-                                    " was reached");
-                        },
-                        [&](const Cancelled&) {
-                          if (!report.interrupted) voice.say(job + " was cancelled");
-                        },
-                        [&](const FailedToStart& failed) { voice.complain(failed.message); },
-                        [&](const Lost& lost) { voice.complain(job + " was lost: " + lost.why); }},
-             *report.outcome);
+  std::visit(
+      Overloaded{[](const Exited&) {}, [](const Signalled&) {},
+                 [&](const TimedOut& ended) {
+                   if (!ended.is_time_limit())
+                     return voice.say(job + " was stopped: " + format_timeout(ended));
+                   voice.say("the time limit" +
+                             (spec.time_limit ? " of " + format_duration(*spec.time_limit)
+                                              : std::string()) +
+                             " was reached");
+                 },
+                 [&](const Cancelled&) {
+                   if (!report.interrupted)
+                     voice.say(job + " was cancelled" + format_canceller(session, report.job));
+                 },
+                 [&](const FailedToStart& failed) { voice.complain(failed.message); },
+                 [&](const Lost& lost) { voice.complain(job + " was lost: " + lost.why); }},
+      *report.outcome);
 }
 
 /// Reports where an array kept failing, and its failed tasks with the commands that show their logs
@@ -66,6 +77,8 @@ void say_failed_tasks(Session& session, const RunReport& report, bool has_retrie
   if (!list.ok() || list.value().jobs.empty()) return;
   const wire::JobSummary& job = list.value().jobs.front();
   if (const std::string places = format_failing_places(job); !places.empty()) voice.say(places);
+  if (const JobAction* cancel = find_action(job.oversight->get(), "cancel"))
+    voice.say(name_of_job(job.id) + " was " + format_action(*cancel));
   if (job.failed_tasks.empty()) return;
   constexpr std::size_t most_named = 5;
   const std::string number = std::to_string(job.id.value) + ".";
@@ -115,7 +128,7 @@ RunReport settle(Session& session, RunReport report, const Attachment& attachmen
   if (attachment.array && attachment.array->tasks.count() > 1)
     say_failed_tasks(session, report, attachment.is_retried, voice);
   else
-    say_outcome(report, attachment.spec, voice);
+    say_outcome(session, report, attachment.spec, voice);
   if (const std::string advice = loss_advice(attachment.on_loss);
       std::holds_alternative<Lost>(*report.outcome) && !advice.empty())
     voice.say(advice);

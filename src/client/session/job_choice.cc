@@ -44,11 +44,10 @@ std::vector<std::optional<TaskRange>> tasks_chosen(const JobSelector& selector, 
 }
 
 /// Local runs and the private queue take their numbers from one counter.
-std::optional<JobId> find_later_run(const std::string& word, JobId job) {
+Result<JobId> find_newest_run(const std::string& word) {
   const Result<config::Folders> folders = config::user_folders();
   const auto runs = folders.ok() ? RunFolders::open(folders.value().state) : folders.error();
-  const std::optional<JobId> named = runs.ok() ? runs.value().newest_named(word) : std::nullopt;
-  return named > job ? named : std::nullopt;
+  return runs.ok() ? runs.value().newest_named(word) : runs.error();
 }
 
 /// For the words that are single job numbers, as a shell's expansion gives them.
@@ -74,14 +73,19 @@ Status check_later_run(Session& session, const std::string& word, JobId job,
   if (!session.is_private_queue() || scope.on_later_run == OnLaterRun::ignore ||
       (word != "last" && !is_job_name(word)))
     return success();
-  const std::optional<JobId> later = find_later_run(word, job);
-  if (!later) return success();
+  const Result<JobId> newest = find_newest_run(word);
+  if (!newest.ok())
+    return Error{newest.error().code, "cannot tell whether " + in_quotes(word) +
+                                          " means a local run: " + newest.error().message +
+                                          ". Give the job's number instead"};
+  const JobId later = newest.value();
+  if (later <= job) return success();
   if (scope.on_later_run == OnLaterRun::refuse)
-    return Error{Code::invalid, in_quotes(word) + " means local run " + local_name(*later) +
+    return Error{Code::invalid, in_quotes(word) + " means local run " + local_name(later) +
                                     ", which is not in the queue. To use " + name_of_job(job) +
                                     " instead, give its number"};
   Voice(false).complain("warning: " + in_quotes(word) + " means " + name_of_job(job) +
-                        " here, because the later local run " + local_name(*later) +
+                        " here, because the later local run " + local_name(later) +
                         " is not in the queue");
   return success();
 }

@@ -493,6 +493,9 @@ void Session::deliver(std::uint32_t question, wire::Answer&& answer) {
     return;
   }
   found->second.put_off = {};
+  if (const auto* submitted = std::get_if<wire::Submitted>(&answer);
+      submitted != nullptr && !submitted->note->empty() && notes_.insert(*submitted->note).second)
+    voice_.say(printable(*submitted->note));
   // Taken out for the call: what is told may forget the question, or ask another one.
   const bool last = found->second.course.is_last(answer);
   Told told = std::move(found->second.told);

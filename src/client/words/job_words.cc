@@ -95,8 +95,12 @@ std::string headline(const wire::JobSummary& job, Instant now) {
   // A service's start time does not tell how long it has been in its state.
   if (const std::string own = *job.service ? format_service_state(job) : ""; !own.empty())
     return line + own + (job.why.empty() ? "" : ": " + printable(job.why)) + "\n";
+  const JobAction* cancel = find_action(job.oversight->get(), "cancel");
   if (job.outcome)
     return line + outcome_words(*job.outcome) +
+           (std::holds_alternative<Cancelled>(*job.outcome) && cancel != nullptr
+                ? ", at the request of " + printable(cancel->by)
+                : "") +
            (job.description && !job.why.empty() ? ", " + printable(job.why) : "") + "\n";
   line += state_words(job);
   line += " for " + format_short(elapsed_time(job, now).value_or(Duration{}));
@@ -424,7 +428,12 @@ std::string job_text(const wire::JobSummary& job, Instant now, const wire::JobRe
     lines.add("checkpoint", printable(relative_path(job.description->checkpoint->folder) + ", " +
                                       job.checkpoint));
   if (status_of(job).state == JobState::held)
-    lines.add("held", "release it with 'gpl release " + std::to_string(job.id.value) + "'");
+    lines.add("held", format_hold(job.id, job.oversight->get()));
+  if (const JobOversight* oversight = job.oversight->get()) {
+    lines.add("locked", printable(format_change(oversight->ceilings)));
+    for (const JobAction& action : oversight->actions)
+      lines.add("change", local_time(action.at) + ", " + printable(format_action(action)));
+  }
   if (job.client_gone && !has_ended(job))
     lines.add("client",
               "disconnected. Reconnect with 'gpl attach " + std::to_string(job.id.value) + "'");

@@ -7,6 +7,7 @@
 #include <map>
 #include <set>
 #include <span>
+#include <tuple>
 #include <utility>
 
 #include "gpl/client/job_choice.h"
@@ -101,15 +102,38 @@ std::string_view obstacle_name(const Accelerator& device) {
 }
 
 /// Why the peer takes no jobs, or else the reason for its first GPU outage.
-std::string peer_note(const PeerView& view) {
+std::string peer_problem(const PeerView& view) {
   constexpr std::size_t max_reason_width = 100;
-  if (!view.closed.empty()) return "(" + printable(view.closed) + ")";
+  if (!view.closed.empty()) return printable(view.closed);
   for (const Accelerator& device : view.accelerators)
     if (*device.outage != DeviceOutage::none && !device.problems.empty())
-      return "(" +
-             shortened(printable(device.id + ": " + device.problems.front()), max_reason_width) +
-             ")";
+      return shortened(printable(device.id + ": " + device.problems.front()), max_reason_width);
   return "";
+}
+
+/// `gpl peers` lists the rules in a table of their own.
+std::string peer_note(const wire::PeerSummary& peer, Instant now, bool with_rules) {
+  constexpr std::size_t max_rules = 2;
+  std::vector<std::string> parts = {state_of(peer) == wire::PeerState::up ? peer_problem(peer.view)
+                                                                          : ""};
+  const auto add = [&](const std::string& device, const std::string& text) {
+    parts.push_back(printable((device.empty() ? "" : device + " ") + text));
+  };
+  for (const DrainDeadline& deadline : *peer.view.deadlines)
+    if (deadline.at > now)
+      add(deadline.device,
+          "deadline in " + format_short(deadline.at - now) + ", set by " + deadline.by);
+  AccessRules rules = with_rules ? *peer.view.rules : AccessRules();
+  // Those that override others come first.
+  std::ranges::stable_sort(rules, {}, [](const AccessRule& rule) {
+    return std::tuple(!rule.is_maintenance(), !rule.until, rule.from);
+  });
+  for (const AccessRule& rule : std::span(rules).first(std::min(rules.size(), max_rules)))
+    add(rule.device, format_rule(rule, now));
+  if (rules.size() > max_rules)
+    add("", std::to_string(rules.size() - max_rules) + " more: gpl peers");
+  std::erase(parts, "");
+  return parts.empty() ? "" : "(" + joined(parts, "; ") + ")";
 }
 
 void count_holds(const PeerView& view, const Accelerator& device, DeviceCount& count) {
@@ -207,7 +231,11 @@ std::string reason_of_end(const wire::JobSummary& job) {
   if (const auto* failed = std::get_if<FailedToStart>(&*job.outcome))
     return printable(failed->message);
   if (const auto* timed_out = std::get_if<TimedOut>(&*job.outcome))
-    return timed_out->gpu_idle_limit.is_default() ? "" : "GPU idle limit";
+    return !timed_out->eviction.is_default() ? std::string(enumerator_name(*timed_out->eviction))
+           : timed_out->is_time_limit()      ? ""
+                                             : "GPU idle limit";
+  if (std::holds_alternative<Cancelled>(*job.outcome))
+    return std::string(trimmed(format_author(job.oversight->get(), "cancel")));
   const auto* lost = std::get_if<Lost>(&*job.outcome);
   return lost != nullptr ? printable(lost->why) : "";
 }
@@ -218,8 +246,13 @@ std::string note_of(const wire::JobSummary& job, Instant now) {
   if (job.tasks > 1 && job.failed > 0)
     parts.push_back(std::to_string(job.failed) +
                     (has_ended(job) ? " of " + std::to_string(job.tasks) : "") + " failed");
-  parts.push_back(status_of(job).state == JobState::held ? "until gpl release " + id
-                                                         : printable(job.why));
+  const JobOversight* oversight = job.oversight->get();
+  if (status_of(job).state != JobState::held)
+    parts.push_back(printable(job.why));
+  else if (oversight != nullptr && oversight->is_hold_locked)
+    parts.push_back("locked" + format_author(oversight, "hold"));
+  else
+    parts.push_back("until gpl release " + id);
   parts.push_back(reason_of_end(job));
   if (*job.service) parts.push_back(format_service_note(job));
   if (job.tasks > 1) parts.push_back(rate_words(job, now));
@@ -354,8 +387,7 @@ std::string peers_text(const std::vector<wire::PeerSummary>& peers, const Screen
     cells.push_back(answers ? device_cell(peer.view) : "-");
     if (with_links) cells.push_back(label_cell(peer.view));
     if (with_versions) cells.push_back(version_cell(peer));
-    table.rows.push_back(
-        {std::move(cells), state_of(peer) == wire::PeerState::up ? peer_note(peer.view) : ""});
+    table.rows.push_back({std::move(cells), peer_note(peer, screen.now, !with_versions)});
   }
   if (with_links)
     fit_width(table, {"MEMORY", "CPUS", "GPUS IN USE", "VERSION"}, screen);

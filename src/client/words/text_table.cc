@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cassert>
 
+#include "gpl/core/text.h"
+
 namespace gpl::client {
 namespace {
 
@@ -110,6 +112,14 @@ std::string to_text(const TextTable& table, std::optional<std::size_t> width) {
             "\n";
   }
   return text;
+}
+
+std::string csv_cell(std::string text, bool marks_as_text) {
+  if (marks_as_text) text.insert(text.begin(), '\'');
+  if (text.find_first_of(",;\"\t\r\n") == std::string::npos && trimmed(text) == text) return text;
+  std::string quoted = "\"";
+  for (const char c : text) quoted.append(c == '"' ? 2 : 1, c);
+  return quoted + '"';
 }
 
 }  // namespace gpl::client

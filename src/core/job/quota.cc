@@ -32,6 +32,14 @@ Status validate(const QuotaSettings& settings) {
     return Error{Code::invalid, "--cpus must be at most " + std::to_string(max) + ", or 'none'"};
   if (settings.memory_bytes > QuotaSettings::max_memory_bytes && settings.memory_bytes != no_cap)
     return Error{Code::invalid, "--memory must be at most 1024 TiB, or 'none'"};
+  const auto is_outside = [](const std::optional<std::uint64_t>& value, std::uint64_t largest) {
+    return value == 0U || (value > largest && value != no_cap);
+  };
+  constexpr auto max_ms = static_cast<std::uint64_t>(longest_duration.count_ms);
+  if (is_outside(*settings.default_time_ms, max_ms) || is_outside(*settings.max_time_ms, max_ms))
+    return Error{Code::invalid, "a time must be above 0 and at most 36500 days, or 'none'"};
+  if (is_outside(*settings.default_memory_bytes, QuotaSettings::max_memory_bytes))
+    return Error{Code::invalid, "--default-memory must be above 0 and at most 1024 TiB, or 'none'"};
   return success();
 }
 
@@ -46,18 +54,29 @@ Status validate(const QuotaChange& change) {
   return validate(change.settings);
 }
 
+std::string format_time_limit(std::uint64_t ms) {
+  return ms > static_cast<std::uint64_t>(longest_duration.count_ms)
+             ? "none"
+             : format_duration(milliseconds(static_cast<std::int64_t>(ms)));
+}
+
+std::string format_memory_limit(std::uint64_t bytes) {
+  return bytes == no_cap ? "none" : format_memory_size(bytes);
+}
+
 std::string format_quota_change(const QuotaChange& change) {
   std::vector<std::string> values;
-  const auto add = [&](const std::string& name, std::optional<std::uint64_t> value, bool is_size) {
-    if (!value) return;
-    values.push_back(name + (value == no_cap ? "none"
-                             : is_size       ? format_memory_size(*value)
-                                             : std::to_string(*value)));
+  const auto add = [&](const std::string& name, std::optional<std::uint64_t> value, auto format) {
+    if (value) values.push_back(name + format(*value));
   };
-  add("share ", change.settings.share, false);
-  add("gpus ", change.settings.gpus, false);
-  add("cpus ", change.settings.cpus, false);
-  add("memory ", change.settings.memory_bytes, true);
+  const auto count = [](std::uint64_t n) { return n == no_cap ? "none" : std::to_string(n); };
+  add("share ", change.settings.share, count);
+  add("gpus ", change.settings.gpus, count);
+  add("cpus ", change.settings.cpus, count);
+  add("memory ", change.settings.memory_bytes, format_memory_limit);
+  add("default time ", *change.settings.default_time_ms, format_time_limit);
+  add("max time ", *change.settings.max_time_ms, format_time_limit);
+  add("default memory ", *change.settings.default_memory_bytes, format_memory_limit);
   return (change.resets ? "reset " : "set ") +
          (change.person ? "the quota of " + printable(*change.person) : "the default quota") +
          (values.empty() ? "" : ": " + joined(values, ", "));

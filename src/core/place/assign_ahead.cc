@@ -6,6 +6,7 @@
 
 #include "core/place/card_fitness.h"
 #include "gpl/core/call_grants.h"
+#include "gpl/core/claimant.h"
 #include "gpl/core/environment_builds.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/fit.h"
@@ -118,6 +119,7 @@ std::vector<OpenSlot> find_open_slots(const ClusterState& state, Instant now, Se
       // A slot is refilled when it is half empty, so that one entry assigns many jobs.
       const std::size_t waiting = state.count_behind(placed, depth);
       if (waiting <= depth / 2 && can_share_slot(*state.find_job(placed.job), job) &&
+          may_extend_slot(room.rules(), placed.allocation, job, now) &&
           is_still_suitable(search, room, offer, placed.allocation, job.description->requirement,
                             now))
         slots.push_back({{room.peer(), placed.slot_name(), {}, now}, waiting});
@@ -141,6 +143,12 @@ bool can_share_slot(const JobRecord& holder, const JobRecord& job) {
          first.lease == next.lease && is_ahead_by_default(first) == is_ahead_by_default(next) &&
          (!is_ahead_by_default(first) || *first.caller_site == *next.caller_site) &&
          first.requirement == next.requirement;
+}
+
+bool may_extend_slot(const AccessRules& rules, const Allocation& allocation, const JobRecord& job,
+                     Instant now) {
+  return rules.empty() ||
+         access_to(rules, allocation, {std::string(person_of(job))}, now) != Access::barred;
 }
 
 bool may_have_jobs_ahead(const ClusterState& state, PeerId peer) {
@@ -168,8 +176,7 @@ bool has_rival(const ClusterState& state, const JobRecord& job, const QueuePlace
       if (++examined > max_examined_rivals) return true;
       if (!is_ready(state, other.job, now) || state.placings_left(other.job) == 0) continue;
       if (!view) view = state.view_of(peer);
-      const Fit fit =
-          judge(asked_in_cluster(state.find_job(other.job)->description->requirement), *view, now);
+      const Fit fit = judge(asked_by(state, *state.find_job(other.job)), *view, now);
       if (fit.fits() || fit.will_fit()) return true;
     }
   }

@@ -24,4 +24,8 @@ bool has_rival(const ClusterState& state, const JobRecord& job, const QueuePlace
 std::vector<command::PlaceAhead> plan_ahead(const ClusterState& state, Instant now, Search& search,
                                             const std::vector<command::Place>& places);
 
+/// A slot has no known end, so the access rules must admit its owner without a time limit.
+bool may_extend_slot(const AccessRules& rules, const Allocation& allocation, const JobRecord& job,
+                     Instant now);
+
 }  // namespace gpl

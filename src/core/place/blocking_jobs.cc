@@ -10,6 +10,7 @@
 #include "core/place/quota_ledger.h"
 #include "core/place/room.h"
 #include "core/pool/pool_explanation.h"
+#include "gpl/core/claimant.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/scheduler.h"
 
@@ -42,7 +43,7 @@ std::optional<BlockingJob> find_reserving_job(const ClusterState& state, const J
         !fits_caps(caps, used + demand, demand_of(*job.description)))
       earmark = BlockingJob{id, "the rest of " + format_person(person) +
                                     "'s quota is reserved for " + name_of_job(id)};
-    const Requirement asked = asked_in_cluster(other.description->requirement);
+    const Requirement asked = asked_by(state, other);
     if (!format_quota_wait(state, other).empty() || room.refuses(other, now, true) ||
         !judge(asked, drained, now).fits() ||
         (!is_gang(*other.description) && judge(asked, room.view(), now).fits()))
@@ -93,7 +94,7 @@ GpuHolders gpu_holding_ancestors(const ClusterState& state, const JobRecord& job
 std::optional<JobId> find_holder_in_way(const ClusterState& state, const JobRecord& job,
                                         const GpuHolders& holders, Instant now) {
   if (holders.empty()) return std::nullopt;
-  const Requirement asked = asked_in_cluster(job.description->requirement);
+  const Requirement asked = asked_by(state, job);
   std::uint32_t missing = least_peers(job.description->shape);
   std::optional<JobId> holder;
   for (Room& room : open_rooms(state, {})) {

@@ -7,6 +7,7 @@
 #include "core/place/room.h"
 #include "core/pool/pool_explanation.h"
 #include "core/state/state.h"
+#include "gpl/core/claimant.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/scheduler.h"
 #include "gpl/core/text.h"
@@ -46,7 +47,7 @@ class BlockedCluster {
                                                               !fits_caps(caps, used, demand))
       return "the quota is " + format_exceeded_cap(caps, used, demand);
     // The callers of a map make the same call, so the last result usually applies.
-    Requirement asked = asked_in_cluster(call.description->requirement);
+    Requirement asked = asked_by(state_, call);
     asked.data.clear();
     if (last_call_ == nullptr || asked != last_asked_ ||
         call.refused_by != last_call_->refused_by ||

@@ -13,7 +13,7 @@ namespace {
 constexpr std::size_t max_connected_cards = 16;
 
 auto drawbacks_of(const DeviceCandidate* card) {
-  return std::pair(card->failures, is_busy(*card->device));
+  return std::tuple(card->failures, is_busy(*card->device), card->access);
 }
 
 auto capability_of(const DeviceCandidate* card) {

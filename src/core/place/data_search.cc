@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/pool/future_worker.h"
+#include "gpl/core/claimant.h"
 #include "gpl/core/fit.h"
 #include "gpl/core/scheduler.h"
 #include "gpl/core/text.h"
@@ -25,7 +26,7 @@ std::string peers_without_data(const ClusterState& state, const JobRecord& job) 
 
 std::vector<PeerId> possible_data_holders(const ClusterState& state, const JobRecord& job,
                                           Instant now) {
-  const Requirement requirement = asked_in_cluster(job.description->requirement);
+  const Requirement requirement = asked_by(state, job);
   std::vector<PeerId> peers = state.peers();
   std::erase_if(peers, [&](PeerId id) {
     const PeerOffer& offer = state.find_peer(id)->offer;

@@ -5,6 +5,7 @@
 #include <limits>
 #include <tuple>
 
+#include "core/place/access_fit.h"
 #include "core/place/build_fit.h"
 #include "core/place/card_choice.h"
 #include "core/place/card_fitness.h"
@@ -100,6 +101,20 @@ void check_condition(const Requirement& requirement, const PeerView& peer,
   if (is_withdrawn(device)) candidate.set_aside = ReasonCode::gpu_unusable;
 }
 
+void check_card_access(const Requirement& requirement, const PeerView& peer, Instant now,
+                       DeviceCandidate& candidate) {
+  const Claimant* claimant = find_claimant(requirement);
+  if (claimant == nullptr || !has_card_rule(*peer.rules) || !candidate.able()) return;
+  candidate.access = access_to(*peer.rules, candidate.device->id, *claimant, now);
+  if (candidate.access != Access::barred) return;
+  std::optional<Reason> reason = check_access(requirement, peer, candidate.device->id, now);
+  if (reason->passes)
+    candidate.set_aside = ReasonCode::reserved;
+  else
+    candidate.lacks.push_back(ReasonCode::reserved);
+  (reason->passes ? candidate.reservation : candidate.mismatch) = std::move(reason);
+}
+
 bool less_capable(const DeviceCandidate& one, const DeviceCandidate& other) {
   const auto rank = [](const DeviceCandidate& candidate) {
     return std::tuple(candidate.memory_bytes.value_or(0),
@@ -113,7 +128,7 @@ bool less_capable(const DeviceCandidate& one, const DeviceCandidate& other) {
 /// the slice; where several devices are asked for it is one candidate that lacks gpu_sliced.
 std::vector<DeviceCandidate> device_candidates(const Requirement& requirement, const PeerView& peer,
                                                AcceleratorKind kind,
-                                               const PythonEnvironment* environment) {
+                                               const PythonEnvironment* environment, Instant now) {
   std::vector<DeviceCandidate> all;
   const SubmittingShell* shell = requirement.shell->get();
   std::optional<std::vector<Accelerator>> visible;
@@ -138,6 +153,7 @@ std::vector<DeviceCandidate> device_candidates(const Requirement& requirement, c
     if (candidate.mismatch) candidate.lacks.push_back(candidate.mismatch->code);
     check_holds(requirement, peer, candidate);
     check_condition(requirement, peer, candidate);
+    check_card_access(requirement, peer, now, candidate);
     all.push_back(std::move(candidate));
   };
   for (const Accelerator& device : peer.accelerators) {
@@ -436,10 +452,10 @@ bool is_unrequested_integrated(const Requirement& requirement, const PeerView& p
 }
 
 KindFit::KindFit(const Requirement& requirement, const PeerView& peer, AcceleratorKind of_kind,
-                 const PythonEnvironment* environment)
+                 const PythonEnvironment* environment, Instant now)
     : kind(of_kind),
       asked(static_cast<std::size_t>(requirement.gpus)),
-      all(device_candidates(requirement, peer, of_kind, environment)) {
+      all(device_candidates(requirement, peer, of_kind, environment, now)) {
   for (const DeviceCandidate& candidate : all) {
     if (candidate.able()) able.push_back(&candidate);
     if (candidate.able() && candidate.free()) ready.push_back(&candidate);
@@ -481,7 +497,7 @@ void choose_devices(const Requirement& requirement, const PeerView& peer,
   std::vector<KindFit> busy;
   std::vector<KindFit> unable;
   for (const AcceleratorKind kind : kinds_for(requirement)) {
-    KindFit of_kind(requirement, peer, kind, environment);
+    KindFit of_kind(requirement, peer, kind, environment, now);
     if (of_kind.ready.size() >= of_kind.asked) {
       for (const DeviceCandidate* each : choose_cards(std::move(of_kind.ready), of_kind.asked))
         placement.devices.push_back(each->choice());

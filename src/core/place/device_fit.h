@@ -17,15 +17,17 @@ struct DeviceCandidate {
   const Partition* slice = nullptr;
   std::optional<std::uint64_t> memory_bytes = {};  ///< the host's, of a card that shares it
   std::vector<ReasonCode> lacks = {};              ///< what no wait mends
-  std::optional<Reason> mismatch = {};  ///< why the job's builds cannot drive it; among `lacks`
+  std::optional<Reason> mismatch = {};  ///< from the job's builds or an access rule; among `lacks`
   std::vector<const DeviceHold*> holds = {};    ///< in the way: all of them have to end
   bool memory_is_used = false;                  ///< by sharers, or outside gpl
   std::vector<const DeviceHold*> sharers = {};  ///< jobs that have a part of it
   std::uint64_t outside_bytes = 0;              ///< used by what is no job of gpl's
   /// Why the job must not take it for now, even if no job holds it: gpu_unusable if it is
-  /// withdrawn, gpu_memory_used if it is busy, or failing.
+  /// withdrawn, gpu_memory_used if it is busy, failing, or reserved.
   std::optional<ReasonCode> set_aside = {};
   std::uint32_t failures = 0;  ///< of this job on it, in a row
+  Access access = Access::shared;
+  std::optional<Reason> reservation = {};  ///< set if it is set aside as reserved
 
   bool able() const { return lacks.empty(); }
   bool free() const { return holds.empty() && !memory_is_used && !set_aside; }
@@ -46,7 +48,7 @@ using Candidates = std::vector<const DeviceCandidate*>;
 struct KindFit {
   /// `environment` is the job's, or null.
   KindFit(const Requirement& requirement, const PeerView& peer, AcceleratorKind kind,
-          const PythonEnvironment* environment);
+          const PythonEnvironment* environment, Instant now);
   KindFit(KindFit&&) = default;
   KindFit& operator=(KindFit&&) = default;
 

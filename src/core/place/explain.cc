@@ -131,7 +131,7 @@ std::pair<int, std::int64_t> delay_of(const PeerAnswer& answer) {
   if (*answer.pool_workers) return {2, -1};
   if (has(answer, ReasonCode::not_reported)) return {4, 0};
   if (has(answer, ReasonCode::unreachable)) return {3, 0};
-  if (has(answer, ReasonCode::closed)) return {2, 0};
+  if (has(answer, ReasonCode::closed) || has(answer, ReasonCode::reserved)) return {2, 0};
   if (has(answer, ReasonCode::failing) || has(answer, ReasonCode::gpu_unusable) ||
       has(answer, ReasonCode::gpu_none))
     return {1, 2};

@@ -40,12 +40,47 @@ ResourceAmounts demand_of(const JobDescription& job) {
           nodes * static_cast<std::uint64_t>(each.cpus.value_or(1)), nodes * memory};
 }
 
-Status check_fits_quota(const ClusterState& state, const Submitter& submitter,
-                        const JobDescription& job) {
+std::string_view person_of(const ClusterState& state, const Submitter& submitter,
+                           const JobDescription& job) {
   std::string_view person = person_of(submitter, job);
   if (is_service(job))
     for (const JobRecord* version : active_versions(state, job.spec.name))
       person = person_of(*version);
+  return person;
+}
+
+std::string apply_defaults(const Quota& quota, JobDescription& job) {
+  const JobLimits& limits = *quota.job;
+  std::vector<std::string> added;
+  // A service is meant to last.
+  if (const std::uint64_t ms =
+          std::min(is_service(job) ? no_cap : limits.default_time_ms, limits.max_time_ms);
+      !job.spec.time_limit && ms != no_cap) {
+    job.spec.time_limit = milliseconds(static_cast<std::int64_t>(ms));
+    added.push_back("--time-limit " + format_time_limit(ms));
+  }
+  if (!job.requirement.memory_bytes && limits.default_memory_bytes != no_cap) {
+    job.requirement.memory_bytes = limits.default_memory_bytes;
+    added.push_back("--memory " + format_memory_size(limits.default_memory_bytes));
+  }
+  return added.empty() ? "" : "using " + in_words(added) + " from 'gpl quota'";
+}
+
+Status check_max_time(const Quota& quota, std::string_view person,
+                      const std::optional<Duration>& limit) {
+  const std::uint64_t max_ms = quota.job->max_time_ms;
+  if (max_ms == no_cap || (limit && limit->count_ms <= static_cast<std::int64_t>(max_ms)))
+    return success();
+  return Error{Code::denied, (limit ? "the time limit of " + format_duration(*limit)
+                                    : std::string("a job without a time limit")) +
+                                 " exceeds " + format_person(person) + "'s maximum of " +
+                                 format_time_limit(max_ms) +
+                                 ". Request less, or ask an administrator to raise the maximum"};
+}
+
+Status check_fits_quota(const ClusterState& state, const Submitter& submitter,
+                        const JobDescription& job) {
+  const std::string_view person = person_of(state, submitter, job);
   const ResourceAmounts caps = state.accounts().quota_of(person).caps;
   const ResourceAmounts demand = least_demand_of(state, job);
   if (*job.preemptible || fits_caps(caps, {}, demand)) return success();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "core/place/access_fit.h"
 #include "core/place/device_fit.h"
 #include "core/place/peer_load.h"
 #include "core/place/platform_fit.h"
@@ -251,6 +252,10 @@ Fit judge(const Requirement& requirement, const PeerView& peer, Instant now) {
   if (!peer.reported_at) return fit;
   Placement placement;
   judge_labels(requirement, peer, fit.reasons);
+  // Otherwise each card is judged by itself.
+  if (requirement.gpus == 0 || !has_card_rule(*peer.rules))
+    if (std::optional<Reason> barred = check_access(requirement, peer, "", now))
+      fit.reasons.push_back(std::move(*barred));
   judge_platform(requirement, peer.host, fit.reasons);
   FreeTimes free_times;
   judge_cpus(requirement, peer, now, fit.reasons, free_times);

@@ -4,6 +4,7 @@
 
 #include "core/place/card_fitness.h"
 #include "core/place/room.h"
+#include "gpl/core/claimant.h"
 #include "gpl/core/environment_builds.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/fit.h"
@@ -120,7 +121,7 @@ class IdleStopPlanner {
   }
 
   std::optional<Option> option_on(Machine& machine, const JobRecord& job) {
-    const Requirement asked = asked_in_cluster(job.description->requirement);
+    const Requirement asked = asked_by(state_, job);
     if (lacks_paths(state_.find_peer(machine.room.peer())->offer, job)) return std::nullopt;
     Option option{&machine};
     const auto fits = [&](const PeerView& view) {

@@ -12,6 +12,7 @@
 #include "core/place/steering.h"
 #include "gpl/core/call_grants.h"
 #include "gpl/core/environment_builds.h"
+#include "gpl/core/eviction.h"
 #include "gpl/core/explain.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/gpu_idle.h"
@@ -46,7 +47,10 @@ std::string ended_headline(const ClusterState& state, const JobRecord& job, Inst
            " failed";
   if (job.ended_count > 1 && !job.gang)
     text += "all " + std::to_string(job.ended_count) + " tasks: ";
-  return text + outcome_words(ended.front().outcome);
+  const Outcome& outcome = ended.front().outcome;
+  return text + outcome_words(outcome) +
+         (std::holds_alternative<Cancelled>(outcome) ? format_author(job.oversight->get(), "cancel")
+                                                     : "");
 }
 
 // ". Its current state is unknown, because lab2 has been unreachable for 20s".
@@ -90,7 +94,9 @@ std::string running_headline(const ClusterState& state, const JobRecord& job, In
     else if (const std::string idleness = format_idleness(state, placed); !idleness.empty())
       text += ", " + idleness;
     else if (*placed.is_preempted)
-      text += ", being preempted";
+      text += *job.description->preemptible ? ", being preempted" : ", being stopped";
+    else if (const std::optional<Eviction> eviction = find_coming_eviction(state, placed, now))
+      text += "; " + format_eviction(*eviction, peer.offer.name, now);
     return text + doubt_about(peer, now);
   }
   std::set<PeerId> peers;
@@ -302,7 +308,7 @@ JobExplanation explain_job(const ClusterState& state, JobId id, Instant now) {
                           least_peers(job->description->shape));
   if (job->held) {
     explanation.verdict = Verdict::held;
-    explanation.headline = "held: release it with 'gpl release " + std::to_string(id.value) + "'";
+    explanation.headline = "held: " + format_hold(id, job->oversight->get());
   } else if (!state.blocked_by(id).empty()) {
     explanation.verdict = Verdict::blocked;
     explanation.headline = blocked_headline(state, *job);

@@ -5,6 +5,7 @@
 #include <tuple>
 
 #include "core/place/room.h"
+#include "gpl/core/claimant.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/scheduler.h"
 
@@ -47,7 +48,7 @@ class TurnDealer {
     const Gang* gang = gang_of(job.description->shape);
     std::uint64_t tasks =
         gang != nullptr ? gang->nodes : std::min(job.waiting_count, state_.placings_left(job.id));
-    const Requirement asked = asked_in_cluster(job.description->requirement);
+    const Requirement asked = asked_by(state_, job);
     std::set<PeerId> chosen;
     std::map<PeerId, bool> is_suitable;
     for (auto turn = turns_.begin(); turn != turns_.end() && tasks > 0;) {

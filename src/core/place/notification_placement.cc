@@ -2,6 +2,7 @@
 #include <map>
 #include <tuple>
 
+#include "gpl/core/claimant.h"
 #include "gpl/core/notification.h"
 #include "gpl/core/owner.h"
 #include "gpl/core/service.h"
@@ -58,6 +59,7 @@ std::optional<PeerId> peer_for_notification(const ClusterState& state, const Job
     const bool has_refused = refusal != job.refused_by.end();
     if ((has_refused && refusal->until && !is_due(*refusal->until, now)) ||
         !may_see_files(state, id, job.description->requirement) ||
+        find_barring_rule(*state.find_peer(id)->rules, "", claimant_of(job), now) != nullptr ||
         !keeper_supports(state.find_peer(id)->offer, *job.description))
       continue;
     const bool ran =

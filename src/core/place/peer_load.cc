@@ -18,6 +18,7 @@ std::string describe_hold(const DeviceHold& hold, Instant now) {
 
 std::string describe_set_aside(const DeviceCandidate& candidate) {
   const Accelerator& device = *candidate.device;
+  if (candidate.reservation) return candidate.reservation->text.substr(device.id.size() + 2);
   if (candidate.set_aside == ReasonCode::failing)
     return "avoided after " + counted(candidate.failures, "failure") + " of this job";
   if (candidate.set_aside == ReasonCode::gpu_memory_used)
@@ -29,6 +30,7 @@ std::string describe_set_aside(const DeviceCandidate& candidate) {
 
 /// Completes "it can run when ...".
 std::string awaited_return(const DeviceCandidate& candidate) {
+  if (candidate.reservation) return candidate.reservation->remedies.front().change;
   const std::string name = candidate.shown_name();
   if (candidate.set_aside == ReasonCode::failing) return name + " is tried again";
   if (candidate.set_aside == ReasonCode::gpu_memory_used)

@@ -40,7 +40,9 @@ Reason lack_of_runtime(const ContainerImage& image, const HostFacts& host) {
   reason.text = "the image needs " + reason.asked + ", but the machine has " +
                 (reason.has.empty() ? "no container runtime" : "only " + reason.has);
   reason.remedies = {{reason.asked + " is installed on gpl's PATH there",
-                      "'gpl doctor' there lists the runtimes that are installed but unused", 20}};
+                      "the system worker cannot use podman; 'gpl doctor' there lists the runtimes "
+                      "that are installed but unused",
+                      20}};
   return reason;
 }
 

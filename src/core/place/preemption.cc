@@ -41,6 +41,10 @@ bool PreemptionPlanner::make_room(const JobRecord& job) {
     for (const std::size_t room : rooms_) {
       if (group.size() == nodes) break;
       if (std::ranges::count(plans, room, &Plan::room) > 0) continue;
+      if (work_.search().rooms()[room].bars(job, now_)) {
+        fits_somewhere = true;  // possibly, for another person's job with the same wish
+        continue;
+      }
       std::optional<Plan> plan;
       if (wish.seen[room].allocation && !wish.fits_nowhere) {
         // Some nodes of a gang may have room already.

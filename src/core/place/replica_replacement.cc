@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "core/state/failure_change.h"
+#include "gpl/core/claimant.h"
 #include "gpl/core/environment_builds.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/service.h"
@@ -124,6 +125,14 @@ class ReplacementPlanner {
            });
   }
 
+  bool is_barred_soon(const PeerRecord& peer, const PlacedTasks& placed) const {
+    constexpr Duration time_to_move = seconds(600);
+    if (peer.rules->empty()) return false;
+    Claimant claimant = claimant_of(job_);
+    claimant.span = std::min(claimant.span.value_or(time_to_move), time_to_move);
+    return access_to(*peer.rules, placed.allocation, claimant, now_) == Access::barred;
+  }
+
   bool should_move(const PlacedTasks& placed) {
     if (is_leaving(placed) || *placed.replica->is_outgoing) return false;
     const PeerRecord& peer = *state_.find_peer(placed.peer);
@@ -133,7 +142,7 @@ class ReplacementPlanner {
       return card != nullptr && (*card->drained || *card->outage == DeviceOutage::faulty);
     };
     if (!peer.down_at)
-      return (peer.offer.closed == draining_word ||
+      return (peer.offer.closed == draining_word || is_barred_soon(peer, placed) ||
               std::ranges::any_of(placed.allocation.devices, must_leave)) &&
              (!accepts_connections(placed) || is_settled());
     if (service_of(*job_.description)->has_loss_policy) return false;
@@ -151,7 +160,7 @@ class ReplacementPlanner {
     const bool inherits_port =
         port != 0 && port == fixed_port_of(*state_.find_job(old.front()->job)->description);
     if (!inherits_port && pass_.refuses(job_, number, true)) return std::nullopt;
-    const Requirement asked = asked_in_cluster(job_.description->requirement);
+    const Requirement asked = asked_by(state_, job_);
     PeerView view = room->view();
     std::vector<PlacingName> replaced;
     ResourceAmounts released;

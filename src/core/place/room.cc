@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/state/state_change.h"
+#include "gpl/core/claimant.h"
 #include "gpl/core/environment_builds.h"
 #include "gpl/core/gpu_idle.h"
 #include "gpl/core/service.h"
@@ -100,8 +101,13 @@ bool Room::uses_port(std::uint16_t port) const {
          });
 }
 
+bool Room::bars(const JobRecord& job, Instant now) const {
+  return !rules_->empty() && (job.description->requirement.gpus == 0 || !has_card_rule(*rules_)) &&
+         find_barring_rule(*rules_, "", claimant_of(job), now) != nullptr;
+}
+
 bool Room::refuses(const JobRecord& job, Instant now, bool counts_permanent) const {
-  if (running_build(*state_, job, peer()) != nullptr) return true;
+  if (bars(job, now) || running_build(*state_, job, peer()) != nullptr) return true;
   const PeerOffer& offer = state_->find_peer(peer_)->offer;
   if (!keeper_supports(offer, *job.description)) return true;
   if (*offer.ephemeral && !job.may_run_on_ephemeral()) return true;

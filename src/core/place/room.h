@@ -19,9 +19,13 @@ class Room {
  public:
   /// Requires a known peer.
   Room(const ClusterState& state, PeerId peer)
-      : state_(&state), peer_(peer), free_cpus_(state.free_cpus(peer)) {}
+      : state_(&state),
+        peer_(peer),
+        rules_(&*state.find_peer(peer)->rules),
+        free_cpus_(state.free_cpus(peer)) {}
 
   PeerId peer() const { return peer_; }
+  const AccessRules& rules() const { return *rules_; }
   std::int64_t free_cpus() const { return free_cpus_; }
   /// How often something was placed there.
   std::uint64_t changes() const { return changes_; }
@@ -33,10 +37,14 @@ class Room {
   /// Whether the job cannot go there even if it fits. `counts_permanent`: also if the peer has
   /// reported that it can never start the job.
   bool refuses(const JobRecord& job, Instant now, bool counts_permanent) const;
+  /// Whether the machine's access rules keep the job out. If cards have rules, only `judge` can
+  /// decide about a job with GPUs, and needs its claimant for that.
+  bool bars(const JobRecord& job, Instant now) const;
 
  private:
   const ClusterState* state_;
   PeerId peer_;
+  const AccessRules* rules_;
   std::int64_t free_cpus_ = 0;
   std::uint64_t changes_ = 0;
   std::optional<PeerView> view_;

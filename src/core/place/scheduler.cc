@@ -13,6 +13,8 @@
 #include "core/place/replica_replacement.h"
 #include "core/place/scheduler_pass.h"
 #include "core/place/steering.h"
+#include "gpl/core/claimant.h"
+#include "gpl/core/eviction.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/upgrade.h"
 
@@ -47,10 +49,11 @@ std::uint64_t most_placings(const JobDescription& description) {
 class Newcomer {
  public:
   Newcomer(const ClusterState& state, const JobDescription& description, Instant now,
-           const std::set<PeerId>& away, PeerId home)
+           const std::set<PeerId>& away, PeerId home, std::string_view person)
       : state_(state),
         description_(description),
         home_(home),
+        person_(person),
         now_(now),
         search_(state, now, away) {}
 
@@ -64,6 +67,7 @@ class Newcomer {
   const ClusterState& state_;
   const JobDescription& description_;
   PeerId home_;
+  std::string_view person_;
   Instant now_;
   Search search_;
   std::vector<QueuePlace> in_front_;
@@ -79,12 +83,16 @@ std::vector<command::Placing> Newcomer::place() {
     if (in_front_.size() == most_in_front) return {};
     in_front_.push_back(*job);
   }
-  Wish& wish = steered_wish(state_, search_, description_.requirement, {}, 1,
-                            [](std::size_t) { return true; });
+  const Locality locality(state_, description_, home_, person_);
+  Wish& wish =
+      steered_wish(state_, search_,
+                   locality.claimant ? with_claimant(description_.requirement, *locality.claimant)
+                                     : description_.requirement,
+                   {}, 1, [](std::size_t) { return true; });
   TaskId task = tasks_of(description_.shape).first;
   for (std::uint64_t left = most_placings(description_); left > 0; --left, ++task.value) {
     if (!placings_.empty() && search_.checks() >= most_checks) break;
-    const auto room = search_.best(wish, {state_, description_, home_}, [&](std::size_t number) {
+    const auto room = search_.best(wish, locality, [&](std::size_t number) {
       return lets(number, *wish.seen[number].allocation);
     });
     if (!room) break;
@@ -179,6 +187,7 @@ Scheduler::Pass Scheduler::pass(const ClusterState& state, Instant now, std::siz
   pass.checks = work.checks();
   pass.gangs = work.take_gangs();
   pass.again_at = work.again_at();
+  pass.evictions = plan_maintenance(state, now, pass.again_at);
   if (!pass.complete) return pass;
   next_.reset();
   fair_.cursors.clear();
@@ -246,7 +255,8 @@ std::vector<command::Placing> place_at_submit(const ClusterState& state,
   for (const auto& [queue, jobs] : state.queues())
     if (is_preemptible || queue.is_preemptible || queue.person != person || caps != Quota{}.caps)
       return {};
-  std::vector<command::Placing> placings = Newcomer(state, description, now, away, home).place();
+  std::vector<command::Placing> placings =
+      Newcomer(state, description, now, away, home, person).place();
   ResourceAmounts used = state.accounts().use_of(person).regular;
   std::size_t allowed = 0;
   for (; allowed < placings.size() && fits_caps(caps, used, demand_of(description)); ++allowed)

@@ -10,6 +10,7 @@
 #include "core/place/data_search.h"
 #include "core/place/steering.h"
 #include "core/state/state_change.h"
+#include "gpl/core/claimant.h"
 #include "gpl/core/environment_builds.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/fit.h"
@@ -82,6 +83,10 @@ PassAtWork::Look PassAtWork::place_from(const JobRecord& job, Remaining& remaini
     if (ledger_.may_earmark(job) && !is_impossible(place_of(job))) ledger_.earmark(job);
     return Look::capped;
   }
+  // Rules for cards give each claimant a wish of its own, which a full cluster does not need.
+  if (search_.has_card_rules() && !is_gang(*job.description) &&
+      !search_.fits_somewhere(job.description->requirement))
+    return Look::stuck;
   const Steering steering(*state_, job, now_);
   come_back(steering.changes_at());
   Wish& wish = wish_of(job, steering.places_for(Steering::Task::regular));
@@ -123,7 +128,10 @@ Wish& PassAtWork::wish_of(const JobRecord& job) {
 }
 
 Wish& PassAtWork::wish_of(const JobRecord& job, std::vector<AvoidedPlace> places) {
-  return steered_wish(*state_, search_, job.description->requirement, std::move(places),
+  const Requirement& plain = job.description->requirement;
+  std::optional<Requirement> personal;
+  if (search_.has_card_rules() && plain.gpus > 0) personal = with_claimant(plain, claimant_of(job));
+  return steered_wish(*state_, search_, personal ? *personal : plain, std::move(places),
                       least_peers(job.description->shape),
                       [&](std::size_t room) { return !refuses(job, room, true); });
 }
@@ -347,7 +355,8 @@ std::optional<KeptPeer> PassAtWork::reserve(const QueuePlace& place,
   const JobDescription& job = *record.description;
   if (!reservations_.empty()) return std::nullopt;
   Wish& wish = wish_of(record);
-  if (wish.never_alone) return std::nullopt;
+  const Claimant claimant = state_->peers_with_rules().empty() ? Claimant{} : claimant_of(record);
+  if (wish.never_alone_for == claimant) return std::nullopt;
 
   KeptPeer kept = before && before->job == place ? *before : KeptPeer{place, {}, {}};
   if (kept.peers.empty() || has_assigned(record.id)) kept.start_waiting(now_);
@@ -382,10 +391,10 @@ std::optional<KeptPeer> PassAtWork::reserve(const QueuePlace& place,
   const bool fits_lifetimes = std::ranges::all_of(search_.rooms(), [&](const Room& room) {
     return has_time_for(state_->find_peer(room.peer())->offer, job.spec.time_limit, now_);
   });
-  wish.never_alone = candidates.empty() && fits_lifetimes && record.refused_by.empty() &&
-                     record.builds->empty() && fixed_port_of(job) == 0 &&
-                     !*job.requirement.is_exclusive && job.services->empty() &&
-                     format_keeper_wait(*state_, job).empty();
+  if (candidates.empty() && fits_lifetimes && record.refused_by.empty() && record.builds->empty() &&
+      fixed_port_of(job) == 0 && !*job.requirement.is_exclusive && job.services->empty() &&
+      format_keeper_wait(*state_, job).empty())
+    wish.never_alone_for = claimant;
   return std::nullopt;
 }
 

@@ -8,6 +8,7 @@
 #include "core/place/card_choice.h"
 #include "core/place/fragmentation.h"
 #include "core/state/state_change.h"
+#include "gpl/core/claimant.h"
 #include "gpl/core/scheduler.h"
 
 namespace gpl {
@@ -126,8 +127,20 @@ void Search::look(Wish& wish, std::size_t number) {
   seen.lacking_bytes = lacking_bytes(room.view(), wish.asked);
 }
 
-Locality::Locality(const ClusterState& state, const JobDescription& job, PeerId submitted_at)
+bool Search::fits_somewhere(const Requirement& requirement) {
+  Wish& wish = wish_for(requirement);
+  for (std::size_t room = 0; room < rooms_.size() && !wish.fits_nowhere; ++room) {
+    look(wish, room);
+    if (wish.seen[room].allocation) return true;
+  }
+  wish.fits_nowhere = true;
+  return false;
+}
+
+Locality::Locality(const ClusterState& state, const JobDescription& job, PeerId submitted_at,
+                   std::string_view person)
     : home(submitted_at) {
+  if (!state.peers_with_rules().empty()) claimant = claimant_of(job, person);
   // The files of a larger array are everywhere.
   constexpr std::uint64_t max_tasks = 256;
   std::set<std::pair<JobId, TaskRange>> counted_tasks;
@@ -162,6 +175,12 @@ std::optional<std::size_t> Search::best(Wish& wish, const Locality& locality,
     }
   }
   wish.fits_nowhere = fitting.empty();  // rooms only become smaller
+  if (locality.claimant)
+    std::erase_if(fitting, [&](std::size_t room) {
+      Wish::Seen& seen = wish.seen[room];
+      seen.access = access_to(rooms_[room].rules(), *seen.allocation, *locality.claimant, now_);
+      return seen.access == Access::barred;
+    });
   const auto order = [&](std::size_t room) {
     const Rank& rank = wish.seen[room].rank;
     const PeerId peer = rooms_[room].peer();
@@ -171,9 +190,10 @@ std::optional<std::size_t> Search::best(Wish& wish, const Locality& locality,
     if (!is_gang && wish.asked.gpus < 2) drawbacks.has_lost_card = false;
     // Less than this arrives within seconds, which is not worth stranding a GPU.
     constexpr std::uint64_t slow_transfer_bytes = std::uint64_t{256} << 20U;
-    return std::tuple(drawbacks, rank.device_memory, rank.capability, rank.has_unwanted_gpus,
-                      lacking / slow_transfer_bytes, rank.lost_gpus, rank.gpus_left, lacking,
-                      rank.gpus_per_cpu, rank.cpus_left, peer != home, rank.memory_left, peer);
+    return std::tuple(drawbacks, wish.seen[room].access, rank.device_memory, rank.capability,
+                      rank.has_unwanted_gpus, lacking / slow_transfer_bytes, rank.lost_gpus,
+                      rank.gpus_left, lacking, rank.gpus_per_cpu, rank.cpus_left, peer != home,
+                      rank.memory_left, peer);
   };
   // The best room is usually allowed, which saves sorting the others.
   if (fitting.empty()) return std::nullopt;

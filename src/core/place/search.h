@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -10,6 +11,7 @@
 #include <vector>
 
 #include "core/place/room.h"
+#include "gpl/core/fair_share.h"
 #include "gpl/core/fit.h"
 #include "gpl/core/requirement.h"
 #include "gpl/core/time.h"
@@ -56,6 +58,7 @@ struct Wish {
     /// The same once all jobs that will end have ended.
     std::optional<bool> fits_in_the_end;
     Drawbacks drawbacks;
+    Access access = Access::shared;  ///< for the job of the latest Search::best
   };
 
   Requirement requirement;  ///< as the job has it
@@ -63,19 +66,22 @@ struct Wish {
   std::vector<Seen> seen;   ///< by room
   bool fits_nowhere = false;
   bool cannot_preempt = false;  ///< it would fit nowhere without the preemptible jobs either
-  bool never_alone = false;     ///< not on an empty peer either
+  /// It does not fit this claimant on an empty peer either. Without rules, all have the empty one.
+  std::optional<Claimant> never_alone_for;
 };
 
-/// Where a job's files are, apart from the data sets that peers offer.
+/// Where a job's files are, apart from the data sets that peers offer, and whose job it is.
 struct Locality {
-  Locality(const ClusterState& state, const JobDescription& job, PeerId submitted_at);
+  Locality(const ClusterState& state, const JobDescription& job, PeerId submitted_at,
+           std::string_view person);
   Locality(const ClusterState& state, const JobRecord& job)
-      : Locality(state, *job.description, job.submitter.peer) {}
+      : Locality(state, *job.description, job.submitter.peer, person_of(job)) {}
 
   /// A lower bound for the output files of other jobs that the peer would have to fetch.
   std::uint64_t lacking_input_bytes(PeerId peer) const;
 
   PeerId home;
+  std::optional<Claimant> claimant;  ///< only if the cluster has access rules
   std::uint64_t input_bytes = 0;
   std::map<PeerId, std::uint64_t> held_bytes;
 };
@@ -88,7 +94,8 @@ class Search {
       : recent_(&state.recent_requests()),
         now_(now),
         rooms_(open_rooms(state, away)),
-        has_busy_gpu_(finds_busy_gpu(state)) {}
+        has_busy_gpu_(finds_busy_gpu(state)),
+        has_card_rules_(std::ranges::any_of(rooms_, has_card_rule, &Room::rules)) {}
 
   std::vector<Room>& rooms() { return rooms_; }
   const std::vector<Room>& rooms() const { return rooms_; }
@@ -100,11 +107,14 @@ class Search {
   bool fits_in_the_end(const ClusterState& state, const Requirement& asked, Room& room);
   /// Whether some room has a busy card that jobs take only for want of others.
   bool has_busy_gpu() const { return has_busy_gpu_; }
+  bool has_card_rules() const { return has_card_rules_; }
+  /// Whether the requirement fits some room now, whatever the access rules.
+  bool fits_somewhere(const Requirement& requirement);
 
   /// The wish with this requirement: valid until the next call.
   Wish& wish_for(const Requirement& requirement);
-  /// The number of the best room that fits and that `lets` (it is asked of the best first, with the
-  /// number of the room), or nothing.
+  /// The number of the best room that fits, whose rules admit the job, and that `lets` (it is
+  /// asked of the best first, with the number of the room), or nothing.
   std::optional<std::size_t> best(Wish& wish, const Locality& locality,
                                   const std::function<bool(std::size_t)>& lets,
                                   bool is_gang = false);
@@ -117,6 +127,7 @@ class Search {
   Instant now_;
   std::vector<Room> rooms_;
   bool has_busy_gpu_;
+  bool has_card_rules_;
   std::map<std::uint64_t, std::vector<Wish>> wishes_;  ///< by the digest of the requirement
   std::size_t checks_ = 0;
 };

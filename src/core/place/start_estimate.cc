@@ -8,6 +8,7 @@
 #include "core/job/requested_grace.h"
 #include "core/place/room.h"
 #include "core/state/next_step.h"
+#include "gpl/core/claimant.h"
 #include "gpl/core/environment_builds.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/held_attempts.h"
@@ -26,6 +27,9 @@ class Timetable {
     for (Room& room : open_rooms(state, {})) {
       machines_.push_back({room, room.view()});
       machines_.back().idle.loads.clear();
+      for (const AccessRule& rule : room.rules())
+        for (const Instant change : {rule.from, rule.until.value_or(now)})
+          if (change > now) ends_[change].insert(machines_.size() - 1);
       for (const AttemptId id : state.placed_on(room.peer())) {
         const PlacedTasks& placed = *state.find_placed(id);
         if (waits_in_slot(placed)) continue;
@@ -46,7 +50,7 @@ class Timetable {
   std::optional<StartEstimate> book_job(const JobRecord& job) {
     const std::optional<Instant> ready = state_.ready_at(job.id);
     if (!ready || *ready == once_unblocked || awaits_builds(state_, job)) return std::nullopt;
-    const Requirement asked = asked_in_cluster(job.description->requirement);
+    const Requirement asked = asked_by(state_, job);
     std::multiset<Instant> own_ends;
     for (const AttemptId id : state_.placed_of(job.id))
       if (const PlacedTasks& placed = *state_.find_placed(id);
@@ -147,8 +151,7 @@ class Timetable {
         ++due;
         continue;
       }
-      if (const auto start = book_task(
-              *retry.job, asked_in_cluster(retry.job->description->requirement), due->first, false))
+      if (const auto start = book_task(*retry.job, asked_by(state_, *retry.job), due->first, false))
         plan_retry(*retry.job, retry.earlier_attempts, end_after(*retry.job, start->at));
       due = retries_.erase(due);
     }
@@ -213,7 +216,7 @@ class Timetable {
     }
     work_ += judge_work * (1 + peak.devices.size() / 8);
     hold(view, job.id, peak);
-    const Fit fit = judge(asked, view, now_);
+    const Fit fit = judge(asked, view, at);
     let_go(view, peak);
     if (!fit.fits()) return std::nullopt;
     return allocation_of(asked, *fit.placement, view);
@@ -280,8 +283,9 @@ class Timetable {
   const ClusterState& state_;
   Instant now_;
   std::vector<Machine> machines_;
-  std::map<Instant, std::set<std::size_t>> ends_;  ///< the machines on which a booking ends then
-  std::multimap<Instant, Retry> retries_;          ///< not booked yet, by the end of their pause
+  std::map<Instant, std::set<std::size_t>>
+      ends_;                               ///< the machines whose bookings or rules change then
+  std::multimap<Instant, Retry> retries_;  ///< not booked yet, by the end of their pause
   bool has_reserved_ = false;
   std::size_t work_ = 0;
 };

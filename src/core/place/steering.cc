@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "core/state/failure_change.h"
+#include "gpl/core/claimant.h"
 #include "gpl/core/text.h"
 
 namespace gpl {
@@ -113,7 +114,7 @@ Wish& steered_wish(const ClusterState& state, Search& search, const Requirement&
   const bool minds_busy = requirement.gpus > 0 && !requirement.gpu_share && search.has_busy_gpu();
   if (!minds_busy && places.empty()) return search.wish_for(requirement);
   Requirement steered = requirement;
-  Avoidance& avoid = steered.avoid->emplace();
+  Avoidance& avoid = *steered.avoid ? **steered.avoid : steered.avoid->emplace();
   avoid.places = std::move(places);
   const auto could_run = [&](bool avoids_busy) {
     avoid.busy_gpus = avoids_busy;
@@ -137,10 +138,10 @@ Wish& steered_wish(const ClusterState& state, Search& search, const Requirement&
 
 Requirement steered_requirement(const ClusterState& state, const JobRecord& job, Instant now) {
   const Requirement& requirement = job.description->requirement;
-  if (requirement.gpus == 0 && !*job.failure_history) return asked_in_cluster(requirement);
+  if (requirement.gpus == 0 && !*job.failure_history) return asked_by(state, job);
   Earmarks earmarks;
   PassAtWork pass(state, now, 1, {}, earmarks);
-  return pass.wish_of(job).asked;
+  return with_claimant(pass.wish_of(job).asked, claimant_of(job));
 }
 
 Requirement steered_requirement(const ClusterState& state, const Requirement& requirement,

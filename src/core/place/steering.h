@@ -55,7 +55,7 @@ Wish& steered_wish(const ClusterState& state, Search& search, const Requirement&
                    std::vector<AvoidedPlace> places, std::uint32_t nodes,
                    const std::function<bool(std::size_t)>& may_use);
 
-/// The requirement by which the scheduler would place the job now, as `asked_in_cluster` gives it.
+/// The requirement by which the scheduler would place the job now, as `asked_by` gives it.
 Requirement steered_requirement(const ClusterState& state, const JobRecord& job, Instant now);
 /// The same for a job that has not been submitted.
 Requirement steered_requirement(const ClusterState& state, const Requirement& requirement,

@@ -9,6 +9,7 @@
 #include "core/place/explanation_parts.h"
 #include "core/place/search.h"
 #include "core/pool/pool_explanation.h"
+#include "gpl/core/claimant.h"
 #include "gpl/core/environment_builds.h"
 #include "gpl/core/explain.h"
 #include "gpl/core/fair_share.h"
@@ -99,6 +100,26 @@ std::string format_cpu_wait(const ClusterState& state, const JobDescription& job
     view.cpus_held = 0;
     if (!lacks_free_gpus(asked, view) && judge(asked, view, now).fits())
       return "waiting for " + counted(static_cast<std::uint64_t>(cpus), "CPU") + " on " + view.name;
+    if (--views_left == 0) break;
+  }
+  return "";
+}
+
+/// Returns "" unless only an access rule keeps the job from starting on some machine.
+std::string format_rule_wait(const ClusterState& state, const JobRecord& job, Instant now) {
+  int views_left = 4;  // a listing has many rows
+  for (const PeerId id : state.peers_with_rules()) {
+    const AccessRules& rules = *state.find_peer(id)->rules;
+    const AccessRule* rule = nullptr;
+    for (const AccessRule& each : rules)
+      if (rule == nullptr && (each.device.empty() || job.description->requirement.gpus > 0))
+        rule = find_barring_rule(rules, each.device, claimant_of(job), now);
+    if (rule == nullptr || state.free_cpus(id) == 0) continue;
+    const PeerView view = state.view_of(id);
+    if (judge(asked_in_cluster(job.description->requirement), view, now).fits() &&
+        !judge(asked_by(state, job), view, now).fits())
+      return view.name + (rule->device.empty() ? "" : " " + rule->device) + " is " +
+             format_rule(*rule, now);
     if (--views_left == 0) break;
   }
   return "";
@@ -219,6 +240,9 @@ Wait why_it_waits(const ClusterState& state, JobId id, Instant now) {
     return {JobReason::resources, *refusal->cause};
   if (wait.reason == JobReason::resources && job.description->requirement.gpus > 0)
     wait.text += format_withdrawn_cards(state, job.description->requirement);
+  if (wait.reason == JobReason::resources)
+    if (const std::string rule = format_rule_wait(state, job, now); !rule.empty())
+      return {JobReason::reserved, wait.text + "; " + rule};
   if (wait.reason == JobReason::resources)
     if (const std::string share = format_share_wait(state, job, now); !share.empty())
       return {JobReason::fair_share, wait.text + "; " + share};

@@ -6,6 +6,7 @@
 #include "core/place/quota_ledger.h"
 #include "core/place/scheduler_pass.h"
 #include "core/pool/future_worker.h"
+#include "gpl/core/claimant.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/service.h"
 #include "gpl/core/upgrade.h"
@@ -83,7 +84,7 @@ class PoolPlanner {
 
   void plan_job(const JobRecord& job) {
     const JobDescription& description = *job.description;
-    Requirement asked = asked_in_cluster(description.requirement);
+    Requirement asked = asked_by(state_, job);
     asked.data.clear();
     // A sweep has many jobs in a row that need the same.
     const bool is_spread = is_gang(description) || fixed_port_of(description) != 0;

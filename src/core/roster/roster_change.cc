@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "core/pool/pool_change.h"
+#include "core/state/oversight_change.h"
 #include "gpl/core/members.h"
 #include "gpl/core/text.h"
 
@@ -281,7 +282,10 @@ Status apply(State& state, const command::RecordAction& action, Effect& effect) 
   if (action.event.kind == AuditEvent::Kind::membership)
     return Error{Code::invalid, "only a change of members can record one"};
   effect.changed = !is_recorded(state, action.event.kind, action.event.request);
-  if (effect.changed) append_to_audit_trail(state, action.event);
+  if (!effect.changed) return success();
+  append_to_audit_trail(state, action.event);
+  record_action(state, *action.event.job,
+                {action.event.by, action.event.action, "", action.event.at});
   return success();
 }
 

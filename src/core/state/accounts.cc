@@ -32,7 +32,34 @@ bool is_within_a_step(Instant a, Instant b) {
 Quota overridden(const Quota& base, const QuotaSettings& settings) {
   return {settings.share.value_or(base.share),
           {settings.gpus.value_or(base.caps.gpus), settings.cpus.value_or(base.caps.cpus),
-           settings.memory_bytes.value_or(base.caps.memory_bytes)}};
+           settings.memory_bytes.value_or(base.caps.memory_bytes)},
+          JobLimits{settings.default_time_ms->value_or(base.job->default_time_ms),
+                    settings.max_time_ms->value_or(base.job->max_time_ms),
+                    settings.default_memory_bytes->value_or(base.job->default_memory_bytes)}};
+}
+
+/// Calls `visit` with each day and its part of the `time` that ends at `end`, newest first.
+template <class Visit>
+void split_into_days(Instant end, std::uint64_t time, Visit visit) {
+  constexpr int max_days = 400;
+  std::int64_t at = end.since_epoch_ms;
+  for (int count = 0; time > 0 && at > 0 && count < max_days; ++count) {
+    const Day day = (at - 1) / ms_per_day;
+    const std::uint64_t part = std::min(time, static_cast<std::uint64_t>(at - day * ms_per_day));
+    visit(day, part);
+    time -= part;
+    at = day * ms_per_day;
+  }
+}
+
+void add_usage(DailyUsage& sum, const ResourceAmounts& held, std::uint64_t time) {
+  sum.gpu_ms = accumulated(sum.gpu_ms, held.gpus, time);
+  sum.cpu_ms = accumulated(sum.cpu_ms, held.cpus, time);
+}
+
+void add_measured(GpuTime& sum, const GpuTime& time) {
+  sum.measured_ms = accumulated(sum.measured_ms, 1, time.measured_ms);
+  sum.busy_ms = accumulated(sum.busy_ms, 1, std::min(time.busy_ms, time.measured_ms));
 }
 
 }  // namespace
@@ -86,6 +113,43 @@ bool Accounts::has_usage_to_decay() const {
                              [](const auto& each) { return each.second.decayed_cost > 0; });
 }
 
+std::map<std::string, DailyUsage> Accounts::usage_in(DayRange days, Instant now) const {
+  std::map<std::string, DailyUsage> sums;
+  for (auto at = days_.lower_bound({days.first, ""});
+       at != days_.end() && at->second.day <= days.last; ++at) {
+    DailyUsage& sum = sums[at->second.person];
+    add_usage(sum, {at->second.gpu_ms, at->second.cpu_ms}, 1);
+    add_measured(sum.gpu_time, at->second.gpu_time);
+  }
+  const std::uint64_t step = step_to(now);
+  for (const auto& use : uses_)
+    if (const auto account = accounts_.find(use.first); account != accounts_.end())
+      split_into_days(step > 0 ? now : clock_.last_at,
+                      clock_.elapsed_ms + step - account->second.charged_until_ms,
+                      [&](Day day, std::uint64_t part) {
+                        if (days.first <= day && day <= days.last)
+                          add_usage(sums[use.first], use.second.regular + use.second.preemptible,
+                                    part);
+                      });
+  return sums;
+}
+
+std::optional<Day> Accounts::start_of_partial_record(Instant now) const {
+  std::uint64_t total = 0;
+  std::uint64_t recorded = 0;
+  for (const auto& [person, account] : accounts_) total = accumulated(total, account.cpu_ms, 1);
+  for (const auto& [key, row] : days_) recorded = accumulated(recorded, row.cpu_ms, 1);
+  if (total <= recorded) return std::nullopt;
+  return days_.empty() ? now.since_epoch_ms / ms_per_day : days_.begin()->second.day;
+}
+
+DailyUsage& Accounts::open_day(Day day, std::string_view person) {
+  const std::pair key(day, std::string(person));
+  if (days_.size() >= DailyUsage::max_rows && !days_.contains(key))
+    days_.erase(days_.begin(), days_.lower_bound({days_.begin()->second.day + 1, ""}));
+  return days_.try_emplace(key, DailyUsage{day, key.second}).first->second;
+}
+
 std::uint64_t Accounts::step_to(Instant at) const {
   if (at <= clock_.last_at || !is_within_a_step(at, clock_.last_at)) return 0;
   return static_cast<std::uint64_t>((at - clock_.last_at).count_ms);
@@ -122,7 +186,15 @@ void Accounts::charge_until(Account& account, std::uint64_t elapsed_ms) const {
   account.decayed_cost = accumulated(account.decayed_cost, cost_of(held), time);
 }
 
-void Accounts::charge(std::string_view person) { charge_until(open(person), clock_.elapsed_ms); }
+void Accounts::charge(std::string_view person) {
+  Account& account = open(person);
+  if (const CurrentUse use = use_of(person); keeps_days_ && use != CurrentUse{})
+    split_into_days(clock_.last_at, clock_.elapsed_ms - account.charged_until_ms,
+                    [&](Day day, std::uint64_t part) {
+                      add_usage(open_day(day, person), use.regular + use.preemptible, part);
+                    });
+  charge_until(account, clock_.elapsed_ms);
+}
 
 void Accounts::refund(std::string_view person, const ResourceAmounts& amounts, Instant since) {
   since = std::max({since, *clock_.resumed_at, Instant{}});
@@ -131,6 +203,13 @@ void Accounts::refund(std::string_view person, const ResourceAmounts& amounts, I
   Account& account = open(person);
   account.gpu_ms -= std::min(account.gpu_ms, accumulated(0, amounts.gpus, time));
   account.cpu_ms -= std::min(account.cpu_ms, accumulated(0, amounts.cpus, time));
+  split_into_days(clock_.last_at, time, [&](Day day, std::uint64_t part) {
+    const auto found = days_.find({day, std::string(person)});
+    if (found == days_.end()) return;
+    DailyUsage& row = found->second;
+    row.gpu_ms -= std::min(row.gpu_ms, accumulated(0, amounts.gpus, part));
+    row.cpu_ms -= std::min(row.cpu_ms, accumulated(0, amounts.cpus, part));
+  });
   // The charge of each earlier hour has decayed since.
   constexpr std::uint64_t max_hours = std::uint64_t{24} * 365;
   std::uint64_t cost = 0;
@@ -161,9 +240,9 @@ bool Accounts::make_room() {
 }
 
 void Accounts::add_gpu_time(std::string_view person, const GpuTime& time) {
-  GpuTime& sum = *open(person).gpu_time;
-  sum.measured_ms = accumulated(sum.measured_ms, 1, time.measured_ms);
-  sum.busy_ms = accumulated(sum.busy_ms, 1, std::min(time.busy_ms, time.measured_ms));
+  add_measured(*open(person).gpu_time, time);
+  if (keeps_days_ && clock_.last_at > Instant{})
+    add_measured(open_day(clock_.last_at.since_epoch_ms / ms_per_day, person).gpu_time, time);
 }
 
 void Accounts::add_use(const QueueName& owner, const ResourceAmounts& amounts) {
@@ -184,6 +263,9 @@ Result<bool> Accounts::change_quota(const QuotaChange& change) {
   for (const auto field : {&QuotaSettings::share, &QuotaSettings::gpus, &QuotaSettings::cpus,
                            &QuotaSettings::memory_bytes})
     if (change.settings.*field) after.*field = change.settings.*field;
+  for (const auto field : {&QuotaSettings::default_time_ms, &QuotaSettings::max_time_ms,
+                           &QuotaSettings::default_memory_bytes})
+    if (*(change.settings.*field)) after.*field = change.settings.*field;
   if (after == before) return false;
   if (!change.person) {
     defaults_ = after;
@@ -203,11 +285,16 @@ Result<bool> Accounts::change_quota(const QuotaChange& change) {
 std::vector<AccountsPart> Accounts::freeze() const {
   constexpr std::size_t accounts_per_part = 64;
   const AccountsPart empty{clock_, defaults_, {}};
-  if (accounts_.empty() && empty == AccountsPart{}) return {};
+  if (accounts_.empty() && days_.empty() && empty == AccountsPart{}) return {};
   std::vector<AccountsPart> parts{empty};
   for (const auto& [person, account] : accounts_) {
     if (parts.back().accounts.size() == accounts_per_part) parts.push_back(empty);
     parts.back().accounts.push_back(account);
+  }
+  constexpr std::size_t days_per_part = 256;
+  for (const auto& [key, row] : days_) {
+    if (parts.back().days->size() == days_per_part) parts.push_back(empty);
+    parts.back().days->push_back(row);
   }
   return parts;
 }
@@ -228,6 +315,10 @@ Status Accounts::restore(AccountsPart part) {
     std::string person = account.person;
     accounts_.emplace(std::move(person), std::move(account));
   }
+  for (const DailyUsage& row : *part.days)
+    if (row.day < 0 || row.day > std::numeric_limits<Day>::max() / ms_per_day ||
+        !days_.try_emplace({row.day, row.person}, row).second)
+      return invalid;
   return success();
 }
 

@@ -14,8 +14,10 @@
 #include "core/state/account_change.h"
 #include "core/state/gang_change.h"
 #include "core/state/outcome_text.h"
+#include "core/state/oversight_change.h"
 #include "core/state/run_records.h"
 #include "core/state/service_change.h"
+#include "gpl/core/claimant.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/job_kind.h"
 #include "gpl/core/service.h"
@@ -138,11 +140,23 @@ Status check_live(const State& state, JobId id) {
   return success();
 }
 
-Status set_held(State& state, JobId id, bool held, Instant at, Effect& effect) {
+/// Holding a job again keeps its lock.
+Status set_held(State& state, const command::Hold& change, bool held, Effect& effect) {
+  const JobId id = change.job;
   Status live = check_live(state, id);
   if (!live.ok()) return live;
-  effect.changed = state.jobs.find(id)->held != held;
-  if (effect.changed) StateChange(state, effect.applied, at).hold(id, held);
+  const JobOversight* oversight = state.jobs.find(id)->oversight->get();
+  const bool was_locked = oversight != nullptr && oversight->is_hold_locked;
+  const bool is_locked = held && (was_locked || *change.locks);
+  if (is_locked != was_locked && !change.by->is_admin)
+    return Error{Code::denied, held ? "only an administrator can use --lock"
+                                    : name_of_job(id) + " is " + format_hold(id, oversight)};
+  effect.changed = state.jobs.find(id)->held != held || is_locked != was_locked;
+  if (!effect.changed) return success();
+  StateChange(state, effect.applied, change.at).hold(id, held);
+  record_action(state, id, {change.by->name, held ? "hold" : "release", "", change.at});
+  if (Boxed<JobOversight>& stored = *state.jobs.write(id).oversight; is_locked != was_locked)
+    (stored ? *stored : stored.emplace()).is_hold_locked = is_locked;
   return success();
 }
 
@@ -187,7 +201,8 @@ Result<std::vector<Part>> parts_of_list(const State& state, PeerId peer,
 
 }  // namespace
 
-Status check_placing(const State& state, const JobRecord& job, const command::Placing& placing) {
+Status check_placing(const State& state, const JobRecord& job, const command::Placing& placing,
+                     Instant at) {
   Status takes = check_job_takes(state, job);
   if (!takes.ok()) return takes;
   Status tasks = check_tasks(state, job, placing.tasks);
@@ -196,6 +211,9 @@ Status check_placing(const State& state, const JobRecord& job, const command::Pl
   if (peer == nullptr) return no_such_peer(placing.peer);
   if (peer->down_at) return Error{Code::busy, peer->offer.name + " is unreachable"};
   if (is_departing(peer->offer)) return Error{Code::busy, peer->offer.name + " is leaving"};
+  if (!peer->rules->empty() &&
+      access_to(*peer->rules, placing.allocation, claimant_of(job), at) == Access::barred)
+    return Error{Code::busy, peer->offer.name + " is reserved"};
   if (is_service(*job.description))
     if (Status fits = check_replica(state, job, placing); !fits.ok()) return fits;
   Status free = check_free(peer->offer, state.index.load_of(peer->id), placing.allocation);
@@ -208,7 +226,7 @@ Status apply(State& state, const command::Place& place, Effect& effect) {
   if (job == nullptr) return no_such_job(place.job);
   if (is_gang(*job->description))
     return Error{Code::invalid, "all nodes of a gang must be assigned together"};
-  Status fits = check_placing(state, *job, place.placing);
+  Status fits = check_placing(state, *job, place.placing, place.at);
   if (!fits.ok()) return fits;
   StateChange(state, effect.applied, place.at).place(place.job, place.placing);
   return success();
@@ -310,14 +328,14 @@ Status apply(State& state, const command::Submit& submit, Effect& effect) {
   ServiceChange(change).submitted(*effect.applied.job);
   for (const command::Placing& placing : submit.placings) {
     const JobRecord& added = *state.jobs.find(*effect.applied.job);
-    if (!is_gang(submit.job) && check_placing(state, added, placing).ok())
+    if (!is_gang(submit.job) && check_placing(state, added, placing, submit.at).ok())
       change.place(added.id, placing);
   }
   change.settle();
   return success();
 }
 
-Status apply(State& state, const command::Cancel& cancel, Effect& effect) {
+static Status cancel_job(State& state, const command::Cancel& cancel, Effect& effect) {
   Status known = check_known(state, cancel.job);
   if (!known.ok()) return known;
   const JobRecord& job = *state.jobs.find(cancel.job);
@@ -361,12 +379,20 @@ Status apply(State& state, const command::Cancel& cancel, Effect& effect) {
   return success();
 }
 
+Status apply(State& state, const command::Cancel& cancel, Effect& effect) {
+  Status cancelled = cancel_job(state, cancel, effect);
+  if (cancelled.ok() && effect.changed)
+    record_action(state, cancel.job,
+                  {cancel.by->name, "cancel", format_action_tasks(cancel.tasks), cancel.at});
+  return cancelled;
+}
+
 Status apply(State& state, const command::Hold& hold, Effect& effect) {
-  return set_held(state, hold.job, true, hold.at, effect);
+  return set_held(state, hold, true, effect);
 }
 
 Status apply(State& state, const command::Release& release, Effect& effect) {
-  return set_held(state, release.job, false, release.at, effect);
+  return set_held(state, {release.job, release.at, release.by}, false, effect);
 }
 
 static Status change_resources(const JobRecord& record, const JobChange& change,
@@ -438,8 +464,13 @@ Status apply(State& state, const command::Modify& modify, Effect& effect) {
       !changed.ok())
     return changed;
   if (Status valid = validate(job); !valid.ok()) return valid;
-  effect.changed = job != before;
-  if (!effect.changed) return success();
+  if (Status allowed = check_may_modify(state, modify); !allowed.ok()) return allowed;
+  const bool differs = job != before;
+  effect.changed = update_ceilings(state, modify) || differs;
+  if (effect.changed)
+    record_action(state, modify.job,
+                  {modify.by->name, "modify", format_change(modify.change), modify.at});
+  if (!differs) return success();
   if (renames_ended) {
     state.jobs.write(modify.job).description =
         std::make_shared<const JobDescription>(std::move(job));
@@ -533,6 +564,7 @@ Status apply(State& state, const command::PeerUp& up, Effect&) {
     return success();
   }
   if (!before->down_at && before->life == up.life) record.up_at = before->up_at;
+  record.rules = before->rules;
   ++state.index.peer_changes;
   state.peers.write(up.peer) = std::move(record);
   extend_exclusive_allocation(state, up.peer);
@@ -590,6 +622,7 @@ void remove_peer(State& state, PeerId peer, const Lost& lost, Instant at, Effect
   ++state.index.peer_changes;
   state.peers.erase(peer);
   state.index.loads.erase(peer);
+  state.index.peers_with_rules.erase(peer);
   end_ephemeral_membership(state, peer, at);
   remove_peer_from_pools(state, peer);
 }

@@ -124,6 +124,7 @@ Applied ClusterState::apply(const Command& command) {
   const Instant at = std::visit([](const auto& one) { return one.at; }, command);
   const UsageClock clock_before = state_->accounts.clock();
   if (feature_level() >= AccountsPart::added_in) state_->accounts.observe(at);
+  if (feature_level() >= DailyUsage::added_in) state_->accounts.start_daily_totals();
   Status status = check_level(*state_, command);
   if (status.ok())
     status = std::visit([&](const auto& one) { return gpl::apply(*state_, one, effect); }, command);
@@ -441,6 +442,10 @@ std::vector<PeerId> ClusterState::peers() const {
   return ids;
 }
 
+const std::set<PeerId>& ClusterState::peers_with_rules() const {
+  return state_->index.peers_with_rules;
+}
+
 std::int64_t ClusterState::free_cpus(PeerId id) const {
   const PeerRecord* peer = find_peer(id);
   assert(peer != nullptr);
@@ -477,6 +482,7 @@ PeerView ClusterState::view_of(PeerId id) const {
   view.id = hex(id.value);
   view.reported_at = peer->reported_at;
   view.unreachable_since = peer->down_at;
+  view.rules = peer->rules;
   view.cpus_held = as_int(load.cpus);
   view.memory_held_bytes = load.memory_bytes;
   if (const Boxed<LoadHold>& others = peer->offer.others) {
@@ -642,7 +648,8 @@ bool operator==(const JobRecord& a, const JobRecord& b) {
                     job.workers, job.failed_too_often, job.submitted_at_level, job.attempt_peers,
                     job.service, job.awaited_services, job.failure_history, job.earlier_attempts,
                     job.input_copies, job.full_peers, job.builds, job.setups, job.packages,
-                    job.is_awaited, job.is_deferred, job.task_gangs, job.program_builds);
+                    job.is_awaited, job.is_deferred, job.task_gangs, job.program_builds,
+                    job.oversight);
   };
   if (fields(a) != fields(b)) return false;
   if (a.description == nullptr || b.description == nullptr) return a.description == b.description;

@@ -163,6 +163,7 @@ void Coordinator::place(const LeaderView& view) {
     retry_at_ = std::min(retry_at_.value_or(at), at);
   }
   for (const command::Preempt& preempt : found.preemptions) proposals_.push_back(preempt);
+  for (const command::Evict& evict : found.evictions) proposals_.push_back(evict);
   // A replacement without a peer only drains the previous version.
   for (command::ReplaceReplicas& replace : found.replacements)
     if (replace.placing.peer == PeerId{} || answers(replace.placing.peer, view.clocks.now))

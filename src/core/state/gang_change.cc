@@ -61,7 +61,8 @@ Status apply(State& state, const command::PlaceGang& place, Effect& effect) {
     const TaskId task = is_array ? *place.task : TaskId{peers.size()};
     if (!peers.insert(peer).second)
       return Error{Code::invalid, "the nodes of a gang must be on different peers"};
-    if (Status fits = check_placing(state, *job, {{task, task}, peer, allocation}); !fits.ok())
+    if (Status fits = check_placing(state, *job, {{task, task}, peer, allocation}, place.at);
+        !fits.ok())
       return fits;
     demand = demand + amounts_of(allocation);
   }

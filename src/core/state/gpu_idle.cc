@@ -42,7 +42,9 @@ std::string format_idleness(const ClusterState& state, const PlacedTasks& placed
 }
 
 std::string format_timeout(const TimedOut& outcome) {
-  if (outcome.gpu_idle_limit.is_default()) return "time limit reached";
+  if (outcome.is_time_limit()) return "time limit reached";
+  if (*outcome.eviction == EvictionCause::drain) return "deadline of its machine's drain reached";
+  if (*outcome.eviction == EvictionCause::maintenance) return "its machine's maintenance started";
   return "GPU idle limit of " + format_duration(*outcome.gpu_idle_limit) +
          " reached while another job waited";
 }

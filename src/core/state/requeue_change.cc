@@ -2,6 +2,7 @@
 #include <vector>
 
 #include "core/state/gang_change.h"
+#include "core/state/oversight_change.h"
 #include "gpl/core/text.h"
 
 namespace gpl {
@@ -73,6 +74,8 @@ Status apply(State& state, const command::Requeue& requeue, Effect& effect) {
     gang.was_refused = true;
   }
   if (requeue.holds) change.hold(requeue.job, true);
+  record_action(state, requeue.job,
+                {requeue.by->name, "requeue", format_action_tasks(requeue.tasks), requeue.at});
   return success();
 }
 

@@ -239,6 +239,11 @@ void ServiceChange::wake(JobId id) {
   state_.index.touch(job(id));
 }
 
+void ServiceChange::evict(AttemptId id) {
+  drain(id);
+  state_.index.touch(job(state_.placed.find(id)->job));
+}
+
 void ServiceChange::retire(JobId id, JobId successor) {
   write(id).ending = Cancelled{};
   write(id).replaced_by = successor;
@@ -349,7 +354,7 @@ bool ServiceChange::try_reservation(JobId id, const ReplicaReservation& reservat
   // A hold does not prevent a rollback.
   JobRecord candidate = job(id);
   candidate.held = candidate.held && reservation.lent_to == JobId{};
-  if (check_placing(state_, candidate, placing).ok()) {
+  if (check_placing(state_, candidate, placing, change_.at_).ok()) {
     const AttemptId attempt = state_.counters.next_attempt;
     change_.place(id, placing);
     state_.placed.write(attempt).replica->start_delay = reservation.start_delay;

@@ -25,6 +25,8 @@ class ServiceChange {
   void replace(const command::ReplaceReplicas& command);
   void abandon_update(JobId id);
   void wake(JobId id);
+  /// Drains a replica, which then waits for another place.
+  void evict(AttemptId id);
 
   /// Brings every touched service in line with its description, and settles the StateChange.
   void reconcile();

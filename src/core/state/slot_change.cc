@@ -18,6 +18,8 @@ Status apply(State& state, const command::PlaceAhead& place, Effect& effect) {
   const PeerRecord& peer = *state.peers.find(holder->peer);
   if (peer.down_at || is_departing(peer.offer))
     return Error{Code::busy, peer.offer.name + " takes no jobs"};
+  if (!may_extend_slot(*peer.rules, holder->allocation, *state.jobs.find(holder->job), place.at))
+    return Error{Code::busy, peer.offer.name + " is reserved"};
   const command::Placing placing{{TaskId{0}, TaskId{0}}, peer.id, {}};
   const JobId first = holder->job;
   constexpr std::size_t max_waiting = command::PlaceAhead::max_waiting;

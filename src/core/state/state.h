@@ -163,6 +163,7 @@ struct StateIndex {
   std::set<std::pair<PeerId, AttemptId>> by_peer;
   std::set<std::pair<PlacingName, AttemptId>> by_slot;  ///< those that were assigned ahead
   std::map<PeerId, PeerLoad> loads;                     ///< of every known peer
+  std::set<PeerId> peers_with_rules;
   std::set<std::tuple<JobId, TaskId, AttemptId>> fenced;
   /// For each assignment of an array, a range that covers all of its StoredTasks rows.
   std::map<std::pair<JobId, AttemptId>, TaskRange> stored_spans;

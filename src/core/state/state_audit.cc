@@ -319,8 +319,9 @@ Status audit_placed(const State& state, std::map<JobId, Counts>& counts) {
     if (is_service(*job->description) ? placed.tasks.front().first != placed.tasks.back().last
                                       : !placed.replica.is_default())
       return wrong(name + " is not a valid replica");
-    // An ephemeral worker, which may have left since, can hand back any job.
+    // An ephemeral worker, which may have left since, can hand back any job. So can an eviction.
     if (*placed.is_preempted && !*job->description->preemptible && !state.roster->is_in_use() &&
+        state.counters.feature_level < command::Evict::added_in &&
         placed.idleness->stage != GpuIdleness::Stage::stopping)
       return wrong(name + " is preempted, but its job is not preemptible");
     for (const TaskRange& range : placed.cancelled)
@@ -403,6 +404,8 @@ Status audit(const State& state) {
   if (!fenced.ok()) return fenced;
   if (state.peers.find(PeerId{}) != nullptr) return wrong("it has a peer with ID 0");
   return for_all(state.peers, [&](const PeerRecord& peer) -> Status {
+    for (const AccessRule& rule : *peer.rules)
+      if (!validate(rule).ok()) return wrong("a peer has an invalid access rule");
     if (levels::of(peer) <= state.counters.feature_level) return success();
     return wrong("the offer of a peer is above the feature level");
   });
@@ -410,8 +413,10 @@ Status audit(const State& state) {
 
 void build_index(State& state) {
   StateIndex& index = state.index;
-  for (const PeerRecord* peer = state.peers.first(); peer; peer = state.peers.after(peer->id))
+  for (const PeerRecord* peer = state.peers.first(); peer; peer = state.peers.after(peer->id)) {
     index.loads.emplace(peer->id, PeerLoad{});
+    if (!peer->rules->empty()) index.peers_with_rules.insert(peer->id);
+  }
   for (const JobRecord* job = state.jobs.first(); job; job = state.jobs.after(job->id)) {
     index.add_live(*job);
     run_records::index_packages(state, *job);

@@ -371,10 +371,14 @@ bool has_run(const Outcome& outcome) {
          std::holds_alternative<TimedOut>(outcome);
 }
 
-/// The outcome of an attempt that its GPU idle limit has stopped, or nothing. An attempt that ended
-/// by itself first keeps its own.
-std::optional<Outcome> idle_outcome_of(const PlacedTasks& placed, const Outcome& reported) {
+/// The outcome of an attempt that its GPU idle limit or an eviction has ended, or nothing. An
+/// attempt that ended by itself first keeps its own.
+std::optional<Outcome> timeout_of(const PlacedTasks& placed, const Outcome& reported,
+                                  bool has_started) {
   const auto* stopped = std::get_if<Cancelled>(&reported);
+  if (stopped != nullptr && has_started && !placed.eviction.is_default() &&
+      !requests_requeue(reported))
+    return TimedOut{stopped->signal, {}, placed.eviction};
   if (stopped == nullptr || placed.idleness->stage != GpuIdleness::Stage::stopping)
     return std::nullopt;
   return TimedOut{stopped->signal, placed.idleness->limit};
@@ -411,8 +415,9 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
       *end.program_build != 0 && builds.size() < 2 && !builds.contains(*end.program_build))
     state_.jobs.write(placed.job)
         .program_builds->emplace(*end.program_build, state_.peers.find(placed.peer)->offer.name);
-  const std::optional<Outcome> idle_outcome = idle_outcome_of(placed, end.outcome);
   const bool is_node = is_gang(*state_.jobs.find(placed.job)->description);
+  const std::optional<Outcome> timeout = timeout_of(
+      placed, end.outcome, is_node || started_among(placed, part.tasks, end).has_value());
   if (requeue_request_of(end.outcome) == RequeueRequest::requeue_and_hold &&
       (is_node || !has_task(placed.cancelled, part.tasks.first)))
     hold(placed.job, true);
@@ -420,8 +425,8 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
     if (const auto* lost = std::get_if<Lost>(&end.outcome))
       return state_.jobs.find(placed.job)->gang ? lose_part(part, *lost)
                                                 : lose_recorded({part}, *lost);
-    if (placed.idleness->stage == GpuIdleness::Stage::stopping)
-      return GangChange(*this).end_node(part, idle_outcome.value_or(end.outcome), false);
+    if (placed.idleness->stage == GpuIdleness::Stage::stopping || !placed.eviction.is_default())
+      return GangChange(*this).end_node(part, timeout.value_or(end.outcome), false);
     // A node may fail because another one was preempted a moment earlier.
     const bool is_preempted = *placed.is_preempted &&
                               !std::holds_alternative<TimedOut>(end.outcome) &&
@@ -459,8 +464,8 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
     const Part other{part.placing, range};
     if (const auto* lost = std::get_if<Lost>(&end.outcome))
       lose_recorded({other}, *lost);
-    else if (idle_outcome)
-      take_next_step(other, {*idle_outcome});
+    else if (timeout)
+      take_next_step(other, {*timeout});
     else if (requests_requeue(end.outcome))
       queue_preempted(other, true);
     else if (*placed.is_preempted && std::holds_alternative<Cancelled>(end.outcome))

@@ -148,12 +148,15 @@ Status apply(State& state, const command::Copied& copied, Effect& effect);
 Status apply(State& state, const command::SetReadiness& report, Effect& effect);
 Status apply(State& state, const command::ReplaceReplicas& replace, Effect& effect);
 Status apply(State& state, const command::Wake& wake, Effect& effect);
+Status apply(State& state, const command::ChangeRules& change, Effect& effect);
+Status apply(State& state, const command::Evict& evict, Effect& effect);
 
 /// Removes a known peer. Its assignments are lost, as in StateChange::lose.
 void remove_peer(State& state, PeerId peer, const Lost& lost, Instant at, Effect& effect);
 
 /// Whether the tasks may be placed so.
-Status check_placing(const State& state, const JobRecord& job, const command::Placing& placing);
+Status check_placing(const State& state, const JobRecord& job, const command::Placing& placing,
+                     Instant at);
 
 Error no_such_job(JobId id);
 Error no_such_peer(PeerId id);

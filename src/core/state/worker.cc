@@ -211,9 +211,43 @@ void Worker::look(const WorkerView& view) {
   if (hand_back_ && listed_)
     for (auto& [fence, known] : known_)
       if (!known.ended) end(now, fence, known, StopKind::with_warning);
-  if (!listed_ || !is_current(now)) return;
+  if (!listed_) return;
+  if (!is_current(now)) return evict_without_cluster(view);
   compare(view);
   if (told_current_ != current_) output_.current = told_current_ = current_;
+}
+
+/// The owner of a machine gets it back even if no leader is reachable.
+void Worker::evict_without_cluster(const WorkerView& view) {
+  if (!offer_) return;
+  for (const DrainDeadline& deadline : *offer_->deadlines) {
+    if (view.clocks.at < deadline.at) continue;
+    for (auto& [fence, known] : known_) {
+      const PlacedTasks* placed = view.state.find_under_way(fence);
+      if (known.ended || (!deadline.device.empty() &&
+                          (placed == nullptr ||
+                           !uses_place(view.state.holder_of(*placed).allocation, deadline.device))))
+        continue;
+      evicted_by_.emplace(fence.placing(), deadline.by);
+      end(view.clocks.now, fence, known, StopKind::with_warning);
+    }
+  }
+}
+
+/// This precedes the report of the attempt's end, which would otherwise count as a cancellation.
+void Worker::report_eviction(const WorkerView& view, const PlacedTasks& placed) {
+  if (!offer_ || (offer_->deadlines->empty() && evicted_by_.empty()) || !can_evict(placed) ||
+      view.state.feature_level() < command::Evict::added_in)
+    return;
+  const Instant now = view.clocks.at;
+  std::optional<Eviction> drain =
+      find_drain(*offer_, *view.state.find_job(placed.job)->description, placed.allocation, now);
+  if (const auto stopped = evicted_by_.find(placed.name); stopped != evicted_by_.end())
+    drain = {EvictionCause::drain, now, stopped->second};
+  if (!drain || !drain->at) return;
+  if (now < *drain->at) return wake(view.clocks.now + (*drain->at - now));
+  report(command::Evict{placed.name, drain->cause, drain->by, now}, drain->by.size());
+  is_urgent_ = true;
 }
 
 void Worker::ask(Moment now) {
@@ -250,9 +284,11 @@ void Worker::compare(const WorkerView& view) {
   const std::vector<AttemptId> placed = view.state.placed_on(self_);
   for (const AttemptId id : placed) compare(view, *view.state.find_placed(id));
   if (is_saving_) free_resources(view, placed);
-  std::erase_if(rows_, [&](const auto& entry) {
+  const auto is_gone = [&](const auto& entry) {
     return !std::binary_search(placed.begin(), placed.end(), entry.first.attempt);
-  });
+  };
+  std::erase_if(rows_, is_gone);
+  std::erase_if(evicted_by_, is_gone);
   for (auto known = known_.begin(); known != known_.end();) {
     const bool done = known->second.placed_at_look != looks_ &&
                       settle_unplaced(view, known->first, known->second);
@@ -294,6 +330,7 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
     report(command::Preempt{placed.name, view.clocks.at});
     is_urgent_ = true;
   }
+  report_eviction(view, placed);
   for (const TaskRange& range : placed.tasks) {
     auto next_known = known_.lower_bound(placed.attempt_at(range.first));
     for (TaskId task = range.first; task <= range.last;) {

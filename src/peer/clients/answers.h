@@ -112,6 +112,8 @@ void report_statistics(const StatisticsContext& context, ClientSession& session,
 // data_answer.cc: what lies on the peers for jobs to use.
 void tell_data(const DataContext& context, ClientSession& session, const OpenQuestion& question,
                const wire::AskData& asked);
+void clear_home(const DataContext& context, ClientSession& session, const OpenQuestion& question,
+                const wire::ClearHome& asked);
 void find_environment(const DataContext& context, ClientSession& session,
                       const OpenQuestion& question, const wire::FindEnvironment& asked);
 
@@ -138,14 +140,19 @@ void set_quota(const UsageContext& context, ClientSession& session, const OpenQu
                const wire::SetQuota& asked);
 void set_history_limits(const UsageContext& context, ClientSession& session,
                         const OpenQuestion& question, const wire::SetHistoryLimits& asked);
-void report_usage(const UsageContext& context, ClientSession& session,
-                  const OpenQuestion& question);
+void report_usage(const UsageContext& context, ClientSession& session, const OpenQuestion& question,
+                  const wire::AskUsage& asked);
+/// Responds once the command has been applied or refused.
+void propose_setting(const UsageContext& context, ClientSession& session,
+                     const OpenQuestion& question, Command command);
 
 // peer_answer.cc: peers come and go.
 void drain_peer(const PeersContext& context, ClientSession& session, const OpenQuestion& question,
                 wire::DrainPeer& asked);
 void resume_peer(const PeersContext& context, ClientSession& session, const OpenQuestion& question,
                  wire::ResumePeer& asked);
+void change_rules(const PeersContext& context, ClientSession& session, const OpenQuestion& question,
+                  const wire::ChangeRules& asked);
 void forget_peer(const PeersContext& context, ClientSession& session, const OpenQuestion& question,
                  wire::ForgetPeer& asked);
 void recover_cluster(const PeersContext& context, ClientSession& session,

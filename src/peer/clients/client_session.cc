@@ -9,6 +9,7 @@
 #include "gpl/core/unknown_queue.h"
 #include "gpl/core/upgrade.h"
 #include "gpl/core/worker_role.h"
+#include "gpl/posix/descendants.h"
 #include "gpl/probe/machine.h"
 #include "gpl/wire/codec.h"
 #include "gpl/wire/frame.h"
@@ -292,6 +293,17 @@ void ClientSession::identify_device(const wire::ProveDevice& message) {
 
 bool ClientSession::owns(const JobRecord& job) const {
   return is_own(job, submitter(), other_logins_);
+}
+
+bool ClientSession::is_from_job() {
+  constexpr int max_depth = 64;
+  pid_t pid = caller_.pid;
+  for (int depth = 0; !is_from_job_; ++depth, pid = posix::parent_of(pid).value_or(0))
+    if (pid <= 1 || depth == max_depth)
+      is_from_job_ = false;
+    else if (posix::process_name(pid) == "gpl-keeper")
+      is_from_job_ = true;
+  return *is_from_job_;
 }
 
 const std::string& ClientSession::user_name() {

@@ -62,6 +62,8 @@ class ClientSession {
   FeatureLevel level() const { return level_; }
   /// By the Unix socket of the peer's own machine.
   bool came_from_here() const { return caller_.submitter.client.empty(); }
+  /// Whether the client process descends from a keeper. A local run has a job number too.
+  bool is_from_job();
 
   void answer(const OpenQuestion& question, wire::Answer answer);
   void refuse(const OpenQuestion& question, const Error& error) {
@@ -137,6 +139,7 @@ class ClientSession {
   std::optional<net::Connection> connection_;
   bool greeted_ = false;
   bool is_through_ssh_ = false;
+  std::optional<bool> is_from_job_;
   std::optional<auth::KeyPair> challenge_;
   std::set<Submitter> other_logins_;
   FeatureLevel level_ = first_feature_level;  ///< agreed with the client; replies are reduced to it

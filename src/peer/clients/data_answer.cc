@@ -3,6 +3,7 @@
 
 #include <sys/stat.h>
 #include <filesystem>
+#include "gpl/core/text.h"
 #include "gpl/posix/privileges.h"
 #include "peer/clients/answers.h"
 
@@ -17,32 +18,27 @@ std::vector<PeerId> everyone(const DataContext& context) {
   return state != nullptr ? context.mesh.up_among(state->peers()) : context.mesh.up();
 }
 
-class DataAnswer : public AnsweringWith<DataContext> {
+/// A response that adds up the DataSets of several peers.
+class GatheringAnswer : public AnsweringWith<DataContext> {
  public:
-  DataAnswer(ClientSession& session, OpenQuestion question, const DataContext& context,
-             wire::AskData asked)
-      : AnsweringWith(session, std::move(question), context), asked_(std::move(asked)) {}
+  using AnsweringWith::AnsweringWith;
 
-  void begin() override {
-    context().data.answer(asked_, guarded([this](wire::DataSets here) {
-                            if (session().caller().is_peer) return answer(std::move(here));
-                            all_ = std::move(here);
-                            ask_each(everyone(context()), asked_, timeout(),
-                                     [this](const Said& said) { add_up(said); });
-                          }));
+ protected:
+  /// `only`: if it is set, no other peer is asked.
+  void gather(wire::DataSets here, const wire::Question& request, Duration timeout,
+              std::optional<PeerId> only = {}) {
+    if (session().caller().is_peer) return answer(std::move(here));
+    all_ = std::move(here);
+    std::vector<PeerId> peers = everyone(context());
+    std::erase_if(peers, [&](PeerId peer) { return peer != only.value_or(peer); });
+    ask_each(peers, request, timeout, [this, only](const Said& said) { add_up(said, only); });
   }
 
  private:
-  Duration timeout() const {
-    if (asked_.action != wire::AskData::Action::list) return others_remove_within;
-    return milliseconds(others_look_within.count_ms +
-                        (*asked_.with_usage ? DataSets::measuring_timeout.count_ms : 0));
-  }
-
-  void add_up(const Said& said) {
+  void add_up(const Said& said, std::optional<PeerId> only) {
     const ClusterState* state = session().state_for(question());
     if (state == nullptr) return;
-    for (const PeerId peer : state->peers()) {
+    for (const PeerId peer : only ? std::vector{*only} : state->peers()) {
       const auto found = said.find(peer);
       if (const auto* sets =
               found != said.end() ? std::get_if<wire::DataSets>(&found->second) : nullptr) {
@@ -57,8 +53,50 @@ class DataAnswer : public AnsweringWith<DataContext> {
     answer(std::move(all_));
   }
 
-  wire::AskData asked_;
   wire::DataSets all_;
+};
+
+class DataAnswer : public GatheringAnswer {
+ public:
+  DataAnswer(ClientSession& session, OpenQuestion question, const DataContext& context,
+             wire::AskData asked)
+      : GatheringAnswer(session, std::move(question), context), asked_(std::move(asked)) {}
+
+  void begin() override {
+    context().data.answer(asked_, guarded([this](wire::DataSets here) {
+                            gather(std::move(here), asked_, timeout());
+                          }));
+  }
+
+ private:
+  Duration timeout() const {
+    if (asked_.action != wire::AskData::Action::list) return others_remove_within;
+    return milliseconds(others_look_within.count_ms +
+                        (*asked_.with_usage ? DataSets::measuring_timeout.count_ms : 0));
+  }
+
+  wire::AskData asked_;
+};
+
+class HomeAnswer : public GatheringAnswer {
+ public:
+  HomeAnswer(ClientSession& session, OpenQuestion question, const DataContext& context,
+             wire::ClearHome request, std::optional<PeerId> only)
+      : GatheringAnswer(session, std::move(question), context),
+        request_(std::move(request)),
+        only_(only) {}
+
+  void begin() override {
+    const auto cleared = [this](wire::DataSets here) {
+      gather(std::move(here), request_, others_remove_within, only_);
+    };
+    if (only_ && only_ != context().local.identity.peer) return cleared({});
+    context().data.homes().clear(request_, guarded(cleared));
+  }
+
+ private:
+  wire::ClearHome request_;
+  std::optional<PeerId> only_;
 };
 
 class EnvironmentAnswer : public AnsweringWith<DataContext> {
@@ -122,6 +160,29 @@ class EnvironmentAnswer : public AnsweringWith<DataContext> {
 void tell_data(const DataContext& context, ClientSession& session, const OpenQuestion& question,
                const wire::AskData& asked) {
   session.work_on<DataAnswer>(question, context, asked);
+}
+
+void clear_home(const DataContext& context, ClientSession& session, const OpenQuestion& question,
+                const wire::ClearHome& asked) {
+  if (session.caller().is_peer)
+    return session.work_on<HomeAnswer>(question, context, asked, std::nullopt);
+  const ClusterState* state = session.state_for(question);
+  if (state == nullptr) return;
+  if (!session.has_every_right() && !asked.person.empty())
+    return session.refuse(question, {Code::denied,
+                                     "permission denied: only an administrator can name a person. "
+                                     "To clear your own home, omit the name"});
+  std::vector<PeerId> named = state->peers();
+  std::erase_if(named, [&](PeerId id) {
+    return state->find_peer(id)->offer.name != asked.peer && hex(id.value) != asked.peer;
+  });
+  if (!asked.peer.empty() && named.size() != 1)
+    return session.refuse(
+        question, {Code::not_found,
+                   "--on " + in_quotes(asked.peer) + " does not name one peer. See 'gpl peers'"});
+  session.work_on<HomeAnswer>(question, context,
+                              wire::ClearHome{asked.person, "", session.submitter()},
+                              asked.peer.empty() ? std::nullopt : std::optional(named.front()));
 }
 
 void find_environment(const DataContext& context, ClientSession& session,

@@ -222,6 +222,7 @@ struct LoadContext {
   Pool& pool;
   JobMonitor& job_monitor;
   const GpuMonitor& gpu_monitor;
+  const DiskReserve& disk;
   const StatusContext& status;
 };
 
@@ -269,6 +270,8 @@ struct PeersContext {
   Lender& lender;
   const GpuMonitor& gpu_monitor;
   std::function<Status()> recover;
+  const StatusContext& status;
+  const UsageContext& settings;
 };
 
 struct LeaveContext {

@@ -75,9 +75,8 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
     }
     has_begun_ = true;
     context().lender.begin_leaving();
-    for (const command::Cancel& cancel : cancellations(*state))
-      if (!may_return(*state, cancel.job))
-        context().replicated.propose(cancel, [](const Result<Applied>&) {});
+    for (const command::Cancel& each : cancellations(*state))
+      if (!may_return(*state, each.job)) cancel(each);
     leave_when_idle();
   }
 
@@ -116,9 +115,12 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
     for (const AttemptId id : state.placed_on(context().local.identity.peer))
       if (const PlacedTasks& placed = *state.find_placed(id);
           !placed.slot.is_default() && placed.begun && placed.cancelled.empty())
-        context().replicated.propose(
-            command::Cancel{placed.job, placed.tasks.front(), posix::wall_clock()},
-            [](const auto&) {});
+        cancel({placed.job, placed.tasks.front(), posix::wall_clock()});
+  }
+
+  void cancel(command::Cancel command) {
+    command.by = actor_for(context().local, session(), context().replicated.known_job(command.job));
+    context().replicated.propose(std::move(command), [](const Result<Applied>&) {});
   }
 
   /// A machine with the role worker may cancel only its own tasks.

@@ -1,8 +1,10 @@
-// Drains, resumes and removes peers.
+// Drains, resumes, reserves and removes peers.
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <utility>
 
+#include "gpl/core/eviction.h"
 #include "gpl/core/text.h"
 #include "gpl/core/upgrade.h"
 #include "gpl/posix/clock.h"
@@ -64,80 +66,112 @@ const PeerRecord* self_in(const PeersContext& context) {
   return state != nullptr ? state->find_peer(context.local.identity.peer) : nullptr;
 }
 
-/// Until nothing runs here any more.
-class DrainAnswer : public AnsweringWith<PeersContext> {
- public:
-  DrainAnswer(ClientSession& session, const OpenQuestion& question, const PeersContext& context,
-              bool waits)
-      : AnsweringWith(session, question, context), waits_(waits) {}
-
-  void begin() override {
-    context().lender.set_draining(true, guarded([this](const Status& saved) {
-                                    if (!saved.ok()) return refuse(saved.error());
-                                    waits_ ? look() : answer(wire::Done{});
-                                  }));
-  }
-
- private:
-  void look() {
-    if (!context().lender.is_draining())
-      return refuse(Error{Code::busy, "the drain was interrupted by 'gpl peers resume'"});
-    if (context().replicated.is_drained()) {
-      context().news.all_changed();  // who has all of an array is told so: the peer may
-                                     // be stopped
-      return answer(wire::Done{});
-    }
-    again_ = context().local.loop.after(look_again, [this] { look(); });
-  }
-
-  bool waits_;
-  posix::Timer again_;
-};
-
-bool has_drained_card(const std::vector<Accelerator>& cards, const std::string& device) {
-  return std::ranges::any_of(cards, [&](const Accelerator& card) {
-    return *card.drained && (device.empty() || card.id == device);
-  });
-}
-
-/// Refuses a request about one card in a cluster that cannot record it.
-bool may_name_card(ClientSession& session, const OpenQuestion& question,
-                   const std::string& device) {
-  if (device.empty()) return true;
+/// Refuses the request in a cluster that cannot record it.
+bool is_at_level(ClientSession& session, const OpenQuestion& question, FeatureLevel needed,
+                 const std::string& action) {
   const ClusterState* state = session.state_for(question);
   if (state == nullptr) return false;
-  const Status level = check_feature_level(*state, decltype(Accelerator::drained)::added_in);
+  const Status level = check_feature_level(*state, needed);
   if (!level.ok())
-    session.refuse(question, Error{level.error().code, "cannot drain or resume a single GPU: " +
-                                                           level.error().message});
+    session.refuse(question,
+                   Error{level.error().code, "cannot " + action + ": " + level.error().message});
   return level.ok();
 }
 
-/// Drains one card. If it waits, it ends when the card has no tasks and is no longer sampled.
-class CardDrainAnswer : public AnsweringWith<PeersContext> {
+bool may_name_card(ClientSession& session, const OpenQuestion& question,
+                   const std::string& device) {
+  return device.empty() || is_at_level(session, question, decltype(Accelerator::drained)::added_in,
+                                       "drain or resume a single GPU");
+}
+
+/// Drains this machine or one card. If it waits, it ends when no task is left there, and a card is
+/// no longer sampled.
+class DrainAnswer : public AnsweringWith<PeersContext> {
  public:
-  CardDrainAnswer(ClientSession& session, const OpenQuestion& question, const PeersContext& context,
-                  std::string device, bool waits)
-      : AnsweringWith(session, question, context), device_(std::move(device)), waits_(waits) {}
+  DrainAnswer(ClientSession& session, const OpenQuestion& question, const PeersContext& context,
+              wire::DrainPeer request)
+      : AnsweringWith(session, question, context), request_(std::move(request)) {}
 
   void begin() override {
-    context().cards.set_drained(device_, true, guarded([this](const Status& saved) {
-                                  if (!saved.ok()) return refuse(saved.error());
-                                  waits_ ? look() : answer(wire::Done{});
-                                }));
+    if (is_draining()) return drain();
+    // The deadline of an earlier drain must not apply to this one.
+    context().lender.set_deadline(device(), std::nullopt, then([this] { drain(); }));
   }
 
  private:
-  void look() {
-    if (!has_drained_card(context().cards.all(), device_))
-      return refuse(Error{Code::busy, "the drain was interrupted by 'gpl peers resume'"});
-    if (context().cards.is_drained_and_free(device_) && !context().gpu_monitor.is_sampling(device_))
-      return answer(wire::Done{});
-    again_ = context().local.loop.after(look_again, [this] { look(); });
+  const std::string& device() const { return *request_.device; }
+
+  bool is_draining() const {
+    return device().empty() ? context().lender.is_draining()
+                            : has_drained_card(context().cards.all(), device());
   }
 
-  std::string device_;
-  bool waits_;
+  LiveCards::Done then(std::function<void()> next) {
+    return guarded([this, next = std::move(next)](const Status& saved) {
+      saved.ok() ? next() : refuse(saved.error());
+    });
+  }
+
+  void drain() {
+    const LiveCards::Done drained = then([this] {
+      if (!*request_.deadline) return list_jobs();
+      deadline_ = posix::wall_clock() + **request_.deadline;
+      context().lender.set_deadline(device(), DrainDeadline{device(), *deadline_, *request_.by},
+                                    then([this] { list_jobs(); }));
+    });
+    device().empty() ? context().lender.set_draining(true, drained)
+                     : context().cards.set_drained(device(), true, drained);
+  }
+
+  void list_jobs() {
+    constexpr std::size_t max_jobs = 500;
+    if (const ClusterState* state = context().replicated.state(); state && *request_.lists_jobs) {
+      std::set<JobId> jobs;
+      for (const AttemptId id : state->placed_on(context().local.identity.peer))
+        if (const PlacedTasks& placed = *state->find_placed(id);
+            jobs.size() < max_jobs && !waits_in_slot(placed) &&
+            uses_place(placed.granted(), device()))
+          jobs.insert(placed.job);
+      wire::JobList list{{}, false};
+      for (const JobId job : jobs)
+        list.jobs.push_back(summarise_here(context().status, *state, job, nullptr));
+      answer(std::move(list));
+    }
+    request_.wait ? look() : answer(wire::Done{});
+  }
+
+  /// Without a leader, the ends of the attempts cannot be recorded.
+  bool has_stopped_all_alone() const {
+    const LocalAttempts& attempts = context().status.attempts;
+    const ClusterState* state = context().replicated.state();
+    const auto is_there = [&](const Fence& fence) {
+      const PlacedTasks* placed = state != nullptr ? state->find_under_way(fence) : nullptr;
+      return attempts.find(fence)->ran_on == PeerId{} &&
+             (placed == nullptr || uses_place(placed->granted(), device()));
+    };
+    return deadline_ && *deadline_ <= posix::wall_clock() && attempts.complete() &&
+           context().replicated.consensus().leader() == PeerId{} &&
+           std::ranges::none_of(attempts.live(), is_there);
+  }
+
+  void look() {
+    if (!is_draining())
+      return refuse(Error{Code::busy, "the drain was interrupted by 'gpl peers resume'"});
+    const bool is_free = has_stopped_all_alone() ||
+                         (device().empty() ? context().replicated.is_drained()
+                                           : context().cards.is_drained_and_free(device()) &&
+                                                 !context().gpu_monitor.is_sampling(device()));
+    if (!is_free) {
+      again_ = context().local.loop.after(look_again, [this] { look(); });
+      return;
+    }
+    // Followers get all output of an array now, because the peer may be stopped next.
+    if (device().empty()) context().news.all_changed();
+    answer(wire::Done{});
+  }
+
+  wire::DrainPeer request_;
+  std::optional<Instant> deadline_;
   posix::Timer again_;
 };
 
@@ -237,11 +271,32 @@ void drain_peer(const PeersContext& context, ClientSession& session, const OpenQ
                 wire::DrainPeer& asked) {
   const auto peer = peer_to(context, "drain a peer", session, question, asked.peer);
   if (!peer || !may_name_card(session, question, *asked.device)) return;
-  if (*peer != context.local.identity.peer)
-    return session.hand_on(question, *peer, wire::DrainPeer{"", asked.wait, asked.device});
-  if (!asked.device->empty())
-    return session.work_on<CardDrainAnswer>(question, context, *asked.device, asked.wait);
-  session.work_on<DrainAnswer>(question, context, asked.wait);
+  if (const std::optional<Duration>& deadline = *asked.deadline) {
+    if (*deadline < Duration{} || *deadline > longest_duration)
+      return session.refuse(question, Error{Code::invalid, "--deadline is out of range"});
+    if (!is_at_level(session, question, command::Evict::added_in, "set a deadline")) return;
+  }
+  if (!session.caller().is_peer) asked.by = name_in_audit_trail(context.local, session);
+  asked.by->resize(std::min(asked.by->size(), JobAction::max_text_bytes));
+  asked.peer.clear();
+  if (*peer != context.local.identity.peer) return session.hand_on(question, *peer, asked);
+  session.work_on<DrainAnswer>(question, context, asked);
+}
+
+void change_rules(const PeersContext& context, ClientSession& session, const OpenQuestion& question,
+                  const wire::ChangeRules& asked) {
+  const auto peer = peer_named(context, session, question, asked.peer);
+  if (!peer) return;
+  command::ChangeRules change{*peer, asked.removed, asked.added, posix::wall_clock()};
+  if (change.removed.size() > AccessRule::max_of_peer)
+    return session.refuse(question, Error{Code::too_large, "too many reservations are named"});
+  if (change.added) {
+    change.added->from = std::max(change.added->from, change.at);
+    change.added->by = name_in_audit_trail(context.local, session);
+    if (const Status valid = validate(*change.added); !valid.ok())
+      return session.refuse(question, valid.error());
+  }
+  propose_setting(context.settings, session, question, std::move(change));
 }
 
 void resume_peer(const PeersContext& context, ClientSession& session, const OpenQuestion& question,

@@ -108,6 +108,7 @@ void Reception::accept(posix::Fd socket) {
   const bool is_owner = uid == 0 || uid == ::geteuid();
   Caller caller{{"", context_.local.identity.peer, uid},
                 is_owner ? Caller::Rights::all : Caller::Rights::own};
+  caller.pid = who.value().pid;
   const auto begin = [this, held = std::make_shared<posix::Fd>(std::move(socket))](Caller known) {
     begin_session(std::move(known),
                   [&](ClientSession& session) { return session.adopt(std::move(*held)); });

@@ -110,6 +110,7 @@ RequestRouter::RequestRouter(const LocalPeer& local, Cluster& cluster, Storage& 
                     storage.pool(),
                     execution.job_monitor(),
                     execution.gpu_monitor(),
+                    storage.disk(),
                     status_context_},
       statistics_context_{local, cluster.replicated(), counters_},
       data_context_{local,          cluster.names(),    cluster.mesh(),     cluster.replicated(),
@@ -125,7 +126,9 @@ RequestRouter::RequestRouter(const LocalPeer& local, Cluster& cluster, Storage& 
                      execution.cards(),
                      execution.lender(),
                      execution.gpu_monitor(),
-                     [&cluster] { return cluster.recover(); }},
+                     [&cluster] { return cluster.recover(); },
+                     status_context_,
+                     usage_context_},
       leave_context_{local,
                      cluster.news(),
                      cluster.replicated(),
@@ -170,6 +173,9 @@ void RequestRouter::dispatch(ClientSession& session, const OpenQuestion& questio
   const auto now = [] { return posix::wall_clock(); };
   const auto change = [&](JobId job, Command command) {
     change_job(change_context_, session, question, job, std::move(command));
+  };
+  const auto by = [&](JobId job) {
+    return actor_for(session_context_.local, session, change_context_.replicated.known_job(job));
   };
   std::visit(
       Overloaded{
@@ -218,19 +224,21 @@ void RequestRouter::dispatch(ClientSession& session, const OpenQuestion& questio
           [&](wire::SubmitJob& asked) { submit_job(submit_context_, session, question, asked); },
           [&](const wire::RerunJob& asked) { rerun_job(rerun_context_, session, question, asked); },
           [&](const wire::CancelJob& asked) {
-            change(asked.job, command::Cancel{asked.job, asked.tasks, now()});
+            change(asked.job, command::Cancel{asked.job, asked.tasks, now(), by(asked.job)});
           },
           [&](const wire::RequeueJob& asked) {
-            change(asked.job, command::Requeue{asked.job, asked.tasks, asked.holds, now()});
+            change(asked.job,
+                   command::Requeue{asked.job, asked.tasks, asked.holds, now(), by(asked.job)});
           },
           [&](const wire::HoldJob& asked) {
-            change(asked.job, command::Hold{asked.job, now()});
+            change(asked.job, command::Hold{asked.job, now(), by(asked.job), asked.locks});
           },
           [&](const wire::ReleaseJob& asked) {
-            change(asked.job, command::Release{asked.job, now()});
+            change(asked.job, command::Release{asked.job, now(), by(asked.job)});
           },
           [&](const wire::ModifyJob& asked) {
-            change(asked.job, command::Modify{asked.job, asked.change, now()});
+            change(asked.job,
+                   command::Modify{asked.job, asked.change, now(), by(asked.job), asked.locks});
           },
           [&](const wire::WithdrawJob& asked) {
             withdraw_job(change_context_, session, question, asked);
@@ -314,7 +322,15 @@ void RequestRouter::dispatch(ClientSession& session, const OpenQuestion& questio
           [&](const wire::AskPoolLog& asked) {
             read_pool_log(pools_context_, session, question, asked);
           },
-          [&](const wire::AskUsage&) { report_usage(usage_context_, session, question); },
+          [&](const wire::AskUsage& asked) {
+            report_usage(usage_context_, session, question, asked);
+          },
+          [&](const wire::ChangeRules& asked) {
+            change_rules(peers_context_, session, question, asked);
+          },
+          [&](const wire::ClearHome& asked) {
+            clear_home(data_context_, session, question, asked);
+          },
           [&](const wire::AskLoad& asked) { report_load(load_context_, session, question, asked); },
           [&](const wire::AskResources& asked) {
             report_resources(load_context_, session, question, asked);

@@ -14,6 +14,7 @@
 #include "peer/execution/checkpoints.h"
 #include "peer/execution/crash_relay.h"
 #include "peer/execution/ended_attempts.h"
+#include "peer/execution/eviction_notices.h"
 #include "peer/execution/gpus/live_cards.h"
 #include "peer/execution/grant_exchange.h"
 #include "peer/execution/handover/adoptions.h"
@@ -118,6 +119,7 @@ class Execution {
   GpuMonitor gpu_monitor_;
   JobMonitor job_monitor_;
   IdleLimits idle_limits_;
+  EvictionNotices eviction_notices_;
   JobPythons pythons_;
   JobInputs inputs_;
   FetchFaults fetch_faults_;

@@ -14,6 +14,7 @@
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
 #include "gpl/probe/python_env.h"
+#include "peer/execution/drain_deadlines.h"
 
 namespace gpl::peer {
 namespace {
@@ -56,6 +57,10 @@ Lender::Lender(Dependencies deps, ClusterEvents& events, config::Configuration c
       added_roots_(read_added_roots(deps_.local)),
       lending_(std::move(lending)),
       looked_(std::move(looked)) {
+  if (auto stored = read_drain_deadlines(deps_.local.state_folder); stored.ok())
+    deadlines_ = std::move(stored).value();
+  else
+    deps_.local.note(stored.error().message + ". Drains have no deadline until it is set again");
   events.tick.subscribe(ticket_, [this] { look(); });
   deps_.data.changed.subscribe(ticket_, [this] { look(); });
   deps_.cards.changed.subscribe(ticket_, [this] { compose(); });
@@ -218,6 +223,10 @@ PeerOffer Lender::offer_now() const {
   offer.data = deps_.data.latest();
   offer.links = deps_.links;
   offer.path_checks = paths_.results();
+  for (const DrainDeadline& deadline : deadlines_)
+    if (deadline.device.empty() ? offer.closed == draining_word
+                                : has_drained_card(offer.accelerators, deadline.device))
+      offer.deadlines->push_back(deadline);
   offer.others = deps_.neighbours.taken(offer.host, probed_->host, deps_.local.loop.now());
   if (disk_full_since_ && offer.closed.empty()) offer.closed = disk_full_word;
   if (isolation_ && offer.closed.empty() && !is_leaving()) offer.closed = isolation_->problem();
@@ -234,6 +243,17 @@ void Lender::set_draining(bool draining, std::function<void(const Status&)> done
                if (saved.ok()) tell();
                done(saved);
              });
+}
+
+void Lender::set_deadline(const std::string& device, std::optional<DrainDeadline> deadline,
+                          std::function<void(const Status&)> done) {
+  const auto is_replaced = [&](const DrainDeadline& each) { return each.device == device; };
+  if (std::erase_if(deadlines_, is_replaced) == 0 && !deadline) return done(success());
+  if (deadline) deadlines_.push_back(*std::move(deadline));
+  tell();
+  files_.ask([directory = deps_.local.state_folder,
+              all = deadlines_] { return write_drain_deadlines(directory, all); },
+             std::move(done));
 }
 
 bool Lender::is_draining() const { return peer::is_draining(deps_.local.state_folder); }

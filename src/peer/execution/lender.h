@@ -62,6 +62,10 @@ class Lender {
   /// `done` is called from the loop, once the change is durable.
   void set_draining(bool draining, std::function<void(const Status&)> done);
   bool is_draining() const;
+  /// Replaces the deadline of an offered card, or of the machine (""). The change applies at once,
+  /// even if it cannot be stored. `done` may be called before this returns.
+  void set_deadline(const std::string& device, std::optional<DrainDeadline> deadline,
+                    std::function<void(const Status&)> done);
   std::optional<Moment> disk_full_since() const { return disk_full_since_; }
   /// The peer accepts no work or results until each `begin_leaving` has had its `end_leaving`.
   void begin_leaving();
@@ -97,6 +101,7 @@ class Lender {
   config::Configuration configuration_;
   std::vector<std::string> added_roots_;  ///< of `add_environment`, oldest first
   Lending lending_;
+  std::vector<DrainDeadline> deadlines_;  ///< also of places that were resumed since
   std::function<void()> looked_;
   RuntimeChecks runtimes_{deps_.local.loop, deps_.pool, [this] { compose(); }};
   PathChecker paths_{deps_.local.loop, [this] { tell(); }};

@@ -51,7 +51,8 @@ Placements Placer::place(const ClusterState& state, Instant now) {
                     std::move(pass.gangs),
                     std::move(pass.replacements),
                     std::move(pass.preemptions),
-                    std::move(pass.ahead)};
+                    std::move(pass.ahead),
+                    std::move(pass.evictions)};
 }
 
 /// Not for long: a peer without a keeper is soon known to be down.

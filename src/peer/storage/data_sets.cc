@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "gpl/config/system_worker.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/wire/codec.h"
@@ -108,16 +109,27 @@ void DataSets::answer(const wire::AskData& asked, std::function<void(wire::DataS
 }
 
 void DataSets::list_with_usage(std::function<void(wire::DataSets)> told) {
+  const Instant deadline = posix::awake_clock() + measuring_timeout;
   deps_.pool.ask(
       ticket_,
+      // The homes get at least half of the time.
       [directory = deps_.local.state_folder, interrupted = interrupted_,
-       deadline = posix::awake_clock() + measuring_timeout] {
+       deadline = posix::awake_clock() + (config::is_system_state(deps_.local.state_folder)
+                                              ? milliseconds(measuring_timeout.count_ms / 2)
+                                              : measuring_timeout)] {
         return measure_disk_usage(directory,
                                   [&] { return *interrupted || posix::awake_clock() > deadline; });
       },
-      [this, told = std::move(told)](wire::DiskUsage usage) {
-        usage.peer = deps_.local.identity.name;
-        told({held_, {}, std::vector{std::move(usage)}});
+      [this, deadline, told = std::move(told)](wire::DiskUsage own) {
+        own.peer = deps_.local.identity.name;
+        homes_.measure(deadline, [this, own, told](const wire::DataSets& measured) {
+          wire::DiskUsage usage = own;
+          for (const wire::DiskUsage& homes : *measured.usage) {
+            usage.homes = homes.homes;
+            usage.is_complete = usage.is_complete && homes.is_complete;
+          }
+          told({held_, measured.problems, std::vector{std::move(usage)}});
+        });
       },
       Pool::Length::lengthy);
 }

@@ -18,6 +18,7 @@
 #include "peer/base/local_peer.h"
 #include "peer/base/pool.h"
 #include "peer/cluster/replicated_state.h"
+#include "peer/storage/account_homes.h"
 #include "peer/storage/input_pins.h"
 #include "peer/storage/job_trees.h"
 #include "peer/storage/local_attempts.h"
@@ -61,6 +62,8 @@ class DataSets {
   /// For this peer alone.
   void answer(const wire::AskData& asked, std::function<void(wire::DataSets)> told);
 
+  AccountHomes& homes() { return homes_; }
+
   enum class Need {
     tidy,    ///< unpacked trees beyond the last few
     limits,  ///< and what is over the store's limits
@@ -92,6 +95,7 @@ class DataSets {
   void save();
 
   Dependencies deps_;
+  AccountHomes homes_{deps_.local, deps_.pool, deps_.replicated};
   std::vector<wire::HeldData> held_;  ///< the one used last comes last
   std::multimap<std::uint64_t, ContentId> prefetched_;
   std::vector<ContentId> recently_prefetched_;  ///< oldest first

@@ -108,10 +108,16 @@ bool mount_layers(const Fd& lower, const Fd& parent, const std::string& name, co
                  options.c_str()) == 0;
 }
 
-/// Mounts a copy of `path` over it that starts with an additional entry.
+/// Mounts a copy of `path` over it that starts with an additional entry, unless it is mounted.
 Status add_database_entry(const std::string& path, const std::string& copy,
                           const std::vector<std::string>& fields) {
   constexpr std::size_t max_database_bytes = std::size_t{16} << 20U;
+  struct stat shown = {};
+  struct stat own = {};
+  if (::stat(path.c_str(), &shown) == 0 && ::stat(copy.c_str(), &own) == 0 &&
+      shown.st_dev == own.st_dev && shown.st_ino == own.st_ino)
+    return success();
+  ::unlink(copy.c_str());
   const Result<std::string> text = read_file_at(AT_FDCWD, path, max_database_bytes);
   if (!text.ok()) return text.error();
   const Fd file(::open(copy.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0444));
@@ -251,6 +257,16 @@ pid_t JobMounts::remove(const std::string& path) {
   }
   mount.reset();
   return child;
+}
+
+Result<Fd> JobMounts::watch_account_entries() {
+  // Later mounts of the copies then also reach the namespaces that jobs have created.
+  if (::mount(nullptr, "/etc", nullptr, MS_SHARED, nullptr) != 0 &&
+      ::mount(nullptr, "/", nullptr, MS_SHARED, nullptr) != 0)
+    return io_error("cannot share the mount of /etc with jobs");
+  Fd table(::open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC));
+  if (!table.valid()) return io_error("cannot open /proc/self/mountinfo");
+  return table;
 }
 
 Status JobMounts::add_account_entries() const {

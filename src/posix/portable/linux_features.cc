@@ -38,6 +38,7 @@ Result<JobMounts> JobMounts::enter(const std::string&, const JobAccount&, const 
 Status JobMounts::add(const JobMount&) { return check_view_support(); }
 pid_t JobMounts::remove(const std::string&) { return -1; }
 Status JobMounts::add_account_entries() const { return check_view_support(); }
+Result<Fd> JobMounts::watch_account_entries() { return check_view_support().error(); }
 
 bool has_privileges(pid_t) { return false; }
 void drop_privileges() {}

@@ -135,6 +135,10 @@ void get_web_job(WebExchange& exchange, const wire::JobSummary& job) {
   json["has_grid"] = details && grid_of(*details) != nullptr;
   json["task_range"] = details ? web_range_json(tasks_of(details->shape)) : Json();
   json["asked_text"] = details ? or_null(client::requirement_words(details->requirement)) : Json();
+  std::vector<std::string> changes;
+  if (const JobOversight* oversight = job.oversight->get())
+    for (const JobAction& action : oversight->actions) changes.push_back(format_action(action));
+  json["changes_text"] = or_null(joined(changes, "; "));
   exchange.succeed(std::move(json));
 }
 

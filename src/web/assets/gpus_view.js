@@ -4,7 +4,7 @@ import {
 } from "./components.js";
 import {cluster} from "./connection.js";
 import {h} from "./dom.js";
-import {bytesOf, celsius, counted, duration, percent, UNKNOWN, watts} from "./format.js";
+import {bytesOf, celsius, counted, date, duration, percent, UNKNOWN, watts} from "./format.js";
 import {occupancy, spanChoice, spanName, spanSeconds} from "./gpu_parts.js";
 import {meter, sparkline} from "./graphics.js";
 import {parameter, withQuery} from "./route.js";
@@ -49,6 +49,13 @@ function gpuRow(gpu) {
   ]};
 }
 
+/** @param {import("./types.js").Reservation} rule */
+function reservationNote(rule) {
+  return note(`${rule.device ? `${rule.device} is reserved` : "Reserved"} for `,
+    rule.maintenance ? "maintenance" : rule.for.join(", "), ` from ${date(rule.from_ms)}`,
+    rule.until_ms ? ` until ${date(rule.until_ms)}` : "", rule.reason ? ` (${rule.reason}).` : ".");
+}
+
 /** @param {{peer: Peer, gpus: Gpu[]}} machine */
 function machineCard({peer, gpus}) {
   const waiting = peer.awaits_gpus ? "Waiting for the driver to list this machine's GPUs." : null;
@@ -60,6 +67,9 @@ function machineCard({peer, gpus}) {
       h("span.muted.trailing", {}, gpus.length || peer.awaits_gpus ? "" : "No GPUs · ",
         `${peer.cpus_held} / ${peer.cpus} CPUs and ${bytesOf(peer.memory_held_bytes, peer.memory_bytes)} reserved`)),
     [...problems].map((problem) => warning(problem)),
+    peer.drain_deadlines.map(({device, at_ms, by}) =>
+      note(`${by} has drained ${device || "this machine"}. Its deadline is ${date(at_ms)}.`)),
+    peer.reservations.map(reservationNote),
     gpus.length > 0 && table("gpus", columns, gpus.map(gpuRow)));
 }
 

@@ -30,6 +30,7 @@ function overview(job) {
       facts({
         User: userLink(job), Where: placement(job), Requested: job.asked_text, Directory: job.folder,
         Priority: job.priority || null, Checkpoint: job.checkpoint_text, Outcome: job.outcome_text,
+        Changes: job.changes_text,
       }),
       facts({
         Submitted: date(job.submitted_ms), Started: job.started_ms && date(job.started_ms),

@@ -1,8 +1,11 @@
 // The parts of the JSON API that the page uses. See docs/internals/web.md. Only the type checker reads this file.
 
 /**
+ * @typedef {{device: string?, for: string[], maintenance: boolean, from_ms: number, until_ms: number?,
+ *   reason: string?}} Reservation
  * @typedef {{peer: string, id: string, state: string, part: string?, labels: Record<string, string>, closed: string?,
- *   cpus: number, cpus_held: number, memory_bytes: number?, memory_held_bytes: number, awaits_gpus: boolean}} Peer
+ *   cpus: number, cpus_held: number, memory_bytes: number?, memory_held_bytes: number, awaits_gpus: boolean,
+ *   reservations: Reservation[], drain_deadlines: {device: string?, at_ms: number, by: string}[]}} Peer
  * @typedef {{headline: string, leader: string?, limited: boolean, peers_argument: string, peers: Peer[]}} Cluster
  * @typedef {{running: number, queued: number, held: number, blocked: number, ended: number,
  *   longest_wait_ms: number?}} Counts
@@ -29,7 +32,7 @@
  *   submitted_ms: number, started_ms: number?, ended_ms: number?, outcome_text: string?, rate_text: string?,
  *   kept_text: string?, checkpoint_text: string?, tasks: number, waiting: number, under_way: number,
  *   succeeded: number, failed: number, cancelled: number, failed_tasks: TaskRange[], service: Service?}} Job
- * @typedef {Job & {readable: boolean, has_grid: boolean,
+ * @typedef {Job & {readable: boolean, has_grid: boolean, changes_text: string?,
  *   kind: string?, task_range: TaskRange?, asked_text: string?, folder?: string?,
  *   priority?: number, time_limit_ms?: number?, after?: {job: number, how: string}[]}} JobDetails
  * @typedef {{jobs: Job[], next_before?: number?, more?: number}} Jobs

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "gpl/core/claimant.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/links.h"
 #include "gpl/core/owner.h"
@@ -93,18 +94,24 @@ std::variant<command::Submit, wire::Refused> admit(const ClusterState& state,
                                ". List jobs with 'gpl status --all'",
                            std::nullopt};
   if (auto refused = if_ambiguous(state, job.requirement.on)) return std::move(*refused);
+  const std::string_view person = person_of(state, submitter, job);
+  if (const Status fits =
+          check_max_time(state.accounts().quota_of(person), person, job.spec.time_limit);
+      !fits.ok())
+    return refusal(fits.error());
   if (const Status fits = check_fits_quota(state, submitter, job); !fits.ok() && !job.allow_pending)
     return refusal(fits.error());
   std::vector<command::Placing> placings;
   if (may_place)
     placings = place_at_submit(state, job, now, away, submitter.peer, person_of(submitter, job));
-  const bool is_feasible = previous != nullptr && !previous->job.allow_pending &&
-                           previous->job.requirement == job.requirement &&
-                           previous->job.shape == job.shape &&
-                           previous->job.spec.time_limit == job.spec.time_limit;
+  const bool is_feasible =
+      previous != nullptr && !previous->job.allow_pending && state.peers_with_rules().empty() &&
+      previous->job.requirement == job.requirement && previous->job.shape == job.shape &&
+      previous->job.spec.time_limit == job.spec.time_limit;
   if (placings.empty() && !job.allow_pending && !is_feasible) {
-    Explanation explanation = explain_new(state, job.requirement, all_reported, now,
-                                          least_peers(job.shape), job.spec.time_limit);
+    Explanation explanation =
+        explain_new(state, with_claimant(job.requirement, claimant_of(job, person)), all_reported,
+                    now, least_peers(job.shape), job.spec.time_limit);
     if (explanation.verdict == Verdict::never) return never(job, std::move(explanation));
     if (const std::string links = format_gang_obstacle(state, job, now);
         !links.empty() && all_reported && state.pools().empty())

@@ -238,10 +238,17 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
       own.visible_cards = shell->visible_cards;
       *asked_.job.requirement.shell = std::move(own);
     }
-    if (parent->submitter.device->empty()) return;
-    owner.device = parent->submitter.device;
-    if (const std::string_view person = person_of(*parent); person != person_of(owner, asked_.job))
-      owner.counted_as = std::string(person);
+    const Submitter& above = parent->submitter;
+    const std::string_view person = person_of(*parent);
+    if (above.device->empty() &&
+        (state.feature_level() < decltype(Submitter::counted_as)::added_in ||
+         (session().owns(*parent) && *above.counted_as == *owner.counted_as &&
+          above.person == owner.person) ||
+         !session().is_from_job()))
+      return;
+    owner.device = device_of(above);
+    if (owner.person->empty()) owner.person = above.person;
+    if (person != person_of(owner, asked_.job)) owner.counted_as = std::string(person);
   }
 
   /// The tree is pinned until the job's own pin has been asked for, and after.
@@ -262,11 +269,16 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
     asked_.job.caller_site = caller_site();
     if (parent == nullptr) inherit_from_caller(*state, owner);
     if (!set_service_owners(session(), question(), *state, asked_.job)) return;
+    note_ = apply_defaults(state->accounts().quota_of(person_of(*state, owner, asked_.job)),
+                           asked_.job);
     auto admitted =
         admit(*state, asked_, owner, all_have_reported(context().replicated.consensus()),
               posix::wall_clock(), context().placer.can_place(*state),
               context().placer.unlinked(*state), context().replicated.consensus().last_of_burst());
-    if (auto* refused = std::get_if<wire::Refused>(&admitted)) return answer(std::move(*refused));
+    if (auto* refused = std::get_if<wire::Refused>(&admitted)) {
+      if (!note_.empty()) refused->message += " (" + note_ + ")";
+      return answer(std::move(*refused));
+    }
     if (!context().log_keys.seal(*state, std::get<command::Submit>(admitted).job.spec))
       return answer(wire::Again{"the cluster is replacing the key that encrypts job variables"});
     Command command = std::move(std::get<command::Submit>(admitted));
@@ -277,7 +289,8 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
       if (lowest.value() > state->next_job())
         std::get<command::Submit>(command).lowest_id = lowest.value();
     }
-    if (lacks_package_list(*state)) std::get<command::Submit>(command).packages = asked_.packages;
+    if (lacks_package_list(*state, owner))
+      std::get<command::Submit>(command).packages = asked_.packages;
     // In the log it is one of a list: a byte more.
     if (wire::encode(command).size() >= raft::entry_limit_bytes) {
       // The name and the packages must not push a job over the limit.
@@ -311,10 +324,10 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
                                                                       : CallerSite::remote;
   }
 
-  bool lacks_package_list(const ClusterState& state) const {
+  bool lacks_package_list(const ClusterState& state, const Submitter& owner) const {
     const JobPython* python = asked_.job.requirement.python.get();
     return python != nullptr && asked_.packages->size() <= PackageRecord::max_list_bytes &&
-           state.package_list(session().submitter(), python->environment.packages).empty();
+           state.package_list(owner, python->environment.packages).empty();
   }
 
   void propose(Command command) {
@@ -398,7 +411,7 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
 
   /// Who stays attached follows it by the same question.
   void submitted(JobId job) {
-    answer(wire::Submitted{job});
+    answer(wire::Submitted{job, note_});
     if (!asked_.attached) return;
     wire::Follow follow;
     follow.job = job;
@@ -409,6 +422,7 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
   wire::SubmitJob asked_;
   std::optional<PeerId> has_tree_;  ///< who has it, if it is not here
   std::optional<Result<Applied>> applied_;
+  std::string note_;
   bool has_made_room_ = false;
   bool held_ = false;
   bool answered_ = false;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "gpl/core/fair_share.h"
 #include "gpl/core/members.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
@@ -31,18 +32,39 @@ std::optional<AuditEvent> event_for(const SessionContext& context, ClientSession
   };
   const auto on_job = [&](const char* action, JobId id) -> Event {
     const JobRecord* job = context.replicated.known_job(id);
-    if (job == nullptr || job->submitter.person->empty() || session.owns(*job)) return std::nullopt;
+    if (job == nullptr || session.owns(*job)) return std::nullopt;
     return AuditEvent{AuditEvent::Kind::job,
                       0,
                       {},
                       {},
                       "",
                       action,
-                      name_of_job(id) + " of " + *job->submitter.person};
+                      name_of_job(id) + " of " + format_person(person_of(*job))};
+  };
+  // These requests have no command of their own that could name the author.
+  const auto inside_job = [&](const char* action, JobId id) {
+    Event event = on_job(action, id);
+    if (event) event->job = id;
+    return event;
   };
   return std::visit(
       Overloaded{
-          [&](const wire::DrainPeer& drain) { return on_peer("drain", drain); },
+          [&](const wire::DrainPeer& drain) {
+            Event event = on_peer("drain", drain);
+            if (const std::optional<Duration>& deadline = *drain.deadline)
+              event->subject += ", deadline in " + format_short(*deadline);
+            return event;
+          },
+          [&](const wire::ChangeRules& change) {
+            if (!change.added) return on_cluster("unreserve", change.peer);
+            if (!validate(*change.added).ok()) return Event();
+            return on_cluster("reserve", change.peer + (change.added->device.empty() ? "" : " ") +
+                                             change.added->device + ": " +
+                                             format_rule(*change.added, posix::wall_clock()));
+          },
+          [&](const wire::ClearHome& clear) {
+            return clear.person.empty() ? Event() : on_cluster("remove", "home of " + clear.person);
+          },
           [&](const wire::ResumePeer& resume) { return on_peer("resume", resume); },
           [&](const wire::ForgetPeer& forget) { return on_cluster("forget", forget.peer); },
           [&](const wire::SetQuota& quota) {
@@ -78,10 +100,10 @@ std::optional<AuditEvent> event_for(const SessionContext& context, ClientSession
           [&](const wire::HoldJob& hold) { return on_job("hold", hold.job); },
           [&](const wire::ReleaseJob& release) { return on_job("release", release.job); },
           [&](const wire::ModifyJob& modify) { return on_job("modify", modify.job); },
-          [&](const wire::ForgetJob& forget) { return on_job("forget", forget.job); },
-          [&](const wire::SignalTask& signal) { return on_job("signal", signal.job); },
-          [&](const wire::ExecInTask& exec) { return on_job("exec", exec.job); },
-          [&](const wire::RerunJob& rerun) { return on_job("rerun", rerun.job); },
+          [&](const wire::ForgetJob& forget) { return inside_job("forget", forget.job); },
+          [&](const wire::SignalTask& signal) { return inside_job("signal", signal.job); },
+          [&](const wire::ExecInTask& exec) { return inside_job("exec", exec.job); },
+          [&](const wire::RerunJob& rerun) { return inside_job("rerun", rerun.job); },
           [&](const wire::SubmitJob& submit) {
             const ServiceOptions* service = service_of(submit.job);
             return service != nullptr && service->updates_any_owner
@@ -99,6 +121,11 @@ std::string name_in_audit_trail(const LocalPeer& local, ClientSession& session) 
   if (session.came_from_here()) return session.user_name() + "@" + local.identity.name;
   // The client chose this name, so it must not pass for a member's.
   return session.user_name() + " (key " + session.submitter().client.substr(0, 4) + ")";
+}
+
+Actor actor_for(const LocalPeer& local, ClientSession& session, const JobRecord* job) {
+  return {job == nullptr || session.owns(*job) ? "" : name_in_audit_trail(local, session),
+          session.has_every_right()};
 }
 
 void AdminActions::requested(std::uint32_t number, const wire::Question& request) {

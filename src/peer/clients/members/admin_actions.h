@@ -4,6 +4,7 @@
 #include <map>
 #include <string>
 
+#include "gpl/core/cluster_state.h"
 #include "gpl/wire/client_message.h"
 #include "peer/base/local_peer.h"
 
@@ -13,6 +14,8 @@ class ClientSession;
 
 /// The caller's name for the audit trail: a member's name, or LOGIN@HOST.
 std::string name_in_audit_trail(const LocalPeer& local, ClientSession& session);
+/// The caller as the author of a change to this job, which may be null.
+Actor actor_for(const LocalPeer& local, ClientSession& session, const JobRecord* job);
 
 /// Adds the administrative requests of one session to the audit trail, unless they are refused.
 class AdminActions {

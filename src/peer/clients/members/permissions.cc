@@ -41,7 +41,7 @@ unsigned audience_of(const T& request) {
                                FindEnvironment, SubmitJob, RerunJob, WithdrawJob, CancelJob,
                                HoldJob, RequeueJob, ReleaseJob, ModifyJob, ForgetJob, Follow,
                                WaitFor, SignalTask, SendInput, ExecInTask, FetchFile, ForgetFiles,
-                               WatchRoutes, WakeService, AskTasks>)
+                               WatchRoutes, WakeService, AskTasks, ClearHome>)
     return audience::users;
   else if constexpr (is_one_of<T, AskTransfers>)
     return audience::users | (*request.job && request.trees.empty() ? audience::worker : 0U);
@@ -63,7 +63,8 @@ unsigned audience_of(const T& request) {
   else if constexpr (is_one_of<T, AskData, ForgetPeer, RecoverCluster, AskPoolLog>)
     return audience::admins;
   else if constexpr (is_one_of<T, InviteMember, EnrolMachine, RevokeMember, RotateKey,
-                               AskAuditTrail, SetQuota, SetHistoryLimits, AddPool, ControlPool>)
+                               AskAuditTrail, SetQuota, SetHistoryLimits, AddPool, ControlPool,
+                               ChangeRules>)
     return audience::admin;
   else {
     static_assert(is_one_of<T, RedeemTicket>);

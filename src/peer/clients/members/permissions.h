@@ -1,5 +1,6 @@
 #pragma once
 
+#include <sys/types.h>
 #include <optional>
 
 #include "gpl/auth/handshake.h"
@@ -36,6 +37,7 @@ struct Caller {
   wire::Refused refusal = {};                 ///< with Rights::none
   std::string user_name = {};                 ///< of a user of the system worker, if it is known
   std::optional<Error> submit_error = {};     ///< why this caller's jobs are refused
+  pid_t pid = 0;                              ///< of a client on the Unix socket, if it is known
 };
 
 /// Whether the owner of an earlier job may still submit jobs.

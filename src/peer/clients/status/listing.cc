@@ -17,6 +17,7 @@
 #include "gpl/core/call_grants.h"
 #include "gpl/core/copies.h"
 #include "gpl/core/environment_builds.h"
+#include "gpl/core/eviction.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/gpu_idle.h"
 #include "gpl/core/requeue.h"
@@ -127,7 +128,13 @@ void tell_placed(const ClusterState& state, const JobRecord& job, Instant now,
     }
     if (*placed.is_preempted && summary.why.empty()) {
       summary.status->reason = JobReason::preempted;
-      summary.why = "being preempted";
+      summary.why = *job.description->preemptible || *peer.offer.ephemeral ? "being preempted"
+                                                                           : "being stopped";
+    }
+    if (const auto eviction =
+            summary.why.empty() ? find_coming_eviction(state, placed, now) : std::nullopt) {
+      summary.status->reason = JobReason::drain;
+      summary.why = format_eviction(*eviction, peer.offer.name, now);
     }
     // What runs there goes on, as far as anybody knows.
     if (peer.down_at) {
@@ -300,11 +307,12 @@ wire::PeerState state_of(const ClusterState& state, const PeerRecord& peer) {
   return state.placed_on(peer.id).empty() ? PeerState::drained : PeerState::draining;
 }
 
-wire::PeerSummary summarise_peer(const ClusterState& state, PeerId id) {
+wire::PeerSummary summarise_peer(const ClusterState& state, PeerId id, Instant now) {
   const PeerRecord& peer = *state.find_peer(id);
   wire::PeerSummary summary;
   summary.id = id;
   summary.view = with_all_holds(state.view_of(id));
+  std::erase_if(*summary.view.rules, [&](const AccessRule& rule) { return rule.has_ended(now); });
   set_state(summary, state_of(state, peer));
   summary.up_at = peer.up_at;
   summary.is_ephemeral = peer.offer.ephemeral->has_value();
@@ -412,6 +420,7 @@ wire::JobSummary summarise(const ClusterState& state, JobId id, const ListingCon
   summary.left_out_bytes = notes.left_out_bytes;
   summary.client_gone = notes.client_gone;
   summary.failing_places = failing_places(*job);
+  summary.oversight = job->oversight;
   if (const std::optional<CopyCounts> counts = count_copies(state, *job)) {
     wire::JobCopies& copies = summary.copies->emplace();
     if (counts->left.has_output) copies.output = counts->output;
@@ -522,7 +531,7 @@ std::vector<JobId> jobs_with_results_in_status(const ClusterState& state) {
 wire::ClusterStatus cluster_status(const ClusterState& state, const ListingContext& context,
                                    Instant now) {
   wire::ClusterStatus status;
-  for (const PeerId peer : state.peers()) status.peers.push_back(summarise_peer(state, peer));
+  for (const PeerId peer : state.peers()) status.peers.push_back(summarise_peer(state, peer, now));
   std::sort(status.peers.begin(), status.peers.end(),
             [](const wire::PeerSummary& a, const wire::PeerSummary& b) {
               return std::tie(a.view.name, a.id) < std::tie(b.view.name, b.id);

@@ -23,6 +23,8 @@ wire::PeerLoad local_load(const LoadContext& context, const wire::AskLoad& reque
   const net::Traffic traffic = net::total_traffic();
   load.loop_delay = std::optional(context.loop_delay.longest());
   load.sent_bytes = traffic.sent_bytes;
+  load.disk_bytes = context.disk.total_bytes();
+  load.disk_usable_bytes = context.disk.usable_bytes();
   load.received_bytes = traffic.received_bytes;
   context.replicated.consensus().report_progress(load);
   return load;

@@ -14,6 +14,7 @@
 #include "gpl/config/job_accounts.h"
 #include "gpl/config/set_up_check.h"
 #include "gpl/config/system_worker.h"
+#include "gpl/core/claimant.h"
 #include "gpl/core/copies.h"
 #include "gpl/core/explain.h"
 #include "gpl/core/fair_share.h"
@@ -462,10 +463,7 @@ void tell_cluster(const StatusContext& context, ClientSession& session,
 
 /// A nested function call relies on this verdict: it would wait forever for its caller's quota.
 static void explain_caps(ClientSession& session, const ClusterState& state,
-                         const Requirement& requirement, Explanation& explanation) {
-  JobDescription job;
-  job.requirement = requirement;
-  job.submitted_by = session.user_name();
+                         const JobDescription& job, Explanation& explanation) {
   const std::string person(person_of(session.submitter(), job));
   const ResourceAmounts caps = state.accounts().quota_of(person).caps;
   const ResourceAmounts used = state.accounts().use_of(person).regular;
@@ -494,10 +492,30 @@ void tell_explanation(const StatusContext& context, ClientSession& session,
   }
   if (const Status valid = validate(asked.requirement); !valid.ok())
     return session.refuse(question, valid.error());
+  if (*asked.time_limit &&
+      (**asked.time_limit < Duration{} || **asked.time_limit > longest_duration))
+    return session.refuse(question, Error{Code::invalid, "the time limit is out of range"});
+  JobDescription job;
+  job.requirement = asked.requirement;
+  job.spec.time_limit = *asked.time_limit;
+  job.submitted_by = session.user_name();
+  const std::string person(person_of(session.submitter(), job));
+  const Quota quota = state->accounts().quota_of(person);
+  if (*asked.is_preemptible) {
+    apply_defaults(quota, job);
+    JobDescription whole = job;
+    whole.preemptible = **asked.is_preemptible;
+    job.requirement = with_claimant(job.requirement, claimant_of(whole, person));
+  }
   Explanation explanation =
-      explain_new(*state, asked.requirement, all_have_reported(context.replicated.consensus()),
-                  posix::wall_clock(), 1, *asked.time_limit);
-  explain_caps(session, *state, asked.requirement, explanation);
+      explain_new(*state, job.requirement, all_have_reported(context.replicated.consensus()),
+                  posix::wall_clock(), 1, job.spec.time_limit);
+  explain_caps(session, *state, job, explanation);
+  if (const Status allowed = check_max_time(quota, person, job.spec.time_limit);
+      *asked.is_preemptible && !allowed.ok()) {
+    explanation.verdict = Verdict::never;
+    explanation.headline = "never: " + allowed.error().message;
+  }
   session.answer(question, wire::Explained{std::move(explanation)});
 }
 
@@ -507,6 +525,17 @@ static wire::HealthRow shared_accounts_row(const ClusterState& state) {
   return {Finding::Level::warn, "accounts",
           "shared-accounts has no effect until all machines run gpl 0.3.0. 'gpl peers' lists their "
           "versions"};
+}
+
+/// A machine that is closed by a fault still counts as up everywhere else.
+static void add_closed_peers(const ClusterState& state, PeerId self, wire::Health& health) {
+  for (const PeerId id : state.peers())
+    if (const PeerRecord& peer = *state.find_peer(id);
+        id != self && !peer.down_at &&
+        (peer.offer.closed == disk_full_word || peer.offer.closed.starts_with("cannot ")))
+      health.rows.push_back(
+          {Finding::Level::warn, "peers",
+           peer.offer.name + " takes no jobs: " + peer.offer.closed + ". Run 'gpl doctor' there"});
 }
 
 void tell_health(const StatusContext& context, ClientSession& session,
@@ -519,10 +548,12 @@ void tell_health(const StatusContext& context, ClientSession& session,
                  log_row(context.local.state_folder + "/peer/log", fault ? fault->message : ""),
                  config::check_disk(context.local.state_folder),
                  memory_row(probed, context.lender.lending())};
-  if (const ClusterState* state = context.replicated.known_state())
+  if (const ClusterState* state = context.replicated.known_state()) {
     for (wire::HealthRow& row :
          link_rows(*state, context.mesh, context.names, context.replicated.consensus().facts()))
       health.rows.push_back(std::move(row));
+    add_closed_peers(*state, context.local.identity.peer, health);
+  }
   if (const ClusterState* state = context.replicated.known_state();
       state != nullptr && config::is_system_state(context.local.state_folder) &&
       config::shares_accounts().value_or(false))

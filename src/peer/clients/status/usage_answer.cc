@@ -25,6 +25,8 @@ const ClusterState* state_at_level(const UsageContext& context, ClientSession& s
   return nullptr;
 }
 
+}  // namespace
+
 void propose_setting(const UsageContext& context, ClientSession& session,
                      const OpenQuestion& question, Command command) {
   if (state_at_level(context, session, question, feature_level_of(command)) == nullptr) return;
@@ -37,8 +39,6 @@ void propose_setting(const UsageContext& context, ClientSession& session,
         session.answer(question, wire::Done{});
       }));
 }
-
-}  // namespace
 
 void set_quota(const UsageContext& context, ClientSession& session, const OpenQuestion& question,
                const wire::SetQuota& asked) {
@@ -53,10 +53,11 @@ void set_history_limits(const UsageContext& context, ClientSession& session,
                   command::SetHistoryLimits{asked.age, asked.jobs, posix::wall_clock()});
 }
 
-void report_usage(const UsageContext& context, ClientSession& session,
-                  const OpenQuestion& question) {
+void report_usage(const UsageContext& context, ClientSession& session, const OpenQuestion& question,
+                  const wire::AskUsage& asked) {
   if (session.complete_state_for(question) == nullptr) return;
-  const ClusterState* state = state_at_level(context, session, question, AccountsPart::added_in);
+  const ClusterState* state = state_at_level(
+      context, session, question, *asked.days ? DailyUsage::added_in : AccountsPart::added_in);
   if (state == nullptr) return;
   const Accounts& accounts = state->accounts();
   std::map<std::string, std::uint64_t> queued;
@@ -64,8 +65,21 @@ void report_usage(const UsageContext& context, ClientSession& session,
   for (const auto& [name, jobs] : state->queues()) queued[name.person] += jobs.size();
   const Instant now = posix::wall_clock();
   wire::UsageReport report{accounts.default_quota(), {}};
+  std::map<std::string, DailyUsage> sums;
+  if (const std::optional<DayRange>& days = *asked.days) {
+    sums = accounts.usage_in(*days, now);
+    for (const auto& [person, sum] : sums) queued.try_emplace(person);
+    if (const std::optional<Day> first = accounts.start_of_partial_record(now);
+        first >= days->first)
+      report.first_day = first;
+  }
   for (const auto& [person, jobs] : queued) {
-    const Account account = accounts.account_of(person, now);
+    Account account = accounts.account_of(person, now);
+    if (*asked.days) {
+      account.gpu_ms = sums[person].gpu_ms;
+      account.cpu_ms = sums[person].cpu_ms;
+      account.gpu_time = sums[person].gpu_time;
+    }
     report.people.push_back({person, accounts.quota_of(person), accounts.use_of(person), jobs,
                              account.gpu_ms, account.cpu_ms, account.decayed_cost,
                              account.gpu_time});
