@@ -31,6 +31,24 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.peer }} is unreachable."
+      - alert: GplDiskLow
+        expr: gpl_peer_disk_usable_bytes / gpl_peer_disk_bytes < 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.peer }} is almost full. Run gpl data."
+      - alert: GplPeerClosed
+        expr: gpl_peer_closed == 1 and gpl_peer_draining == 0 and gpl_peer_up == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.peer }} takes no jobs. Run gpl peers for the reason."
+      - alert: GplPeerDrained
+        expr: gpl_peer_draining == 1
+        for: 24h
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.peer }} has been drained for a day. Run gpl peers resume to use it."
       - alert: GplGpuHeldAndIdle
         expr: gpl_gpu_idle_seconds > 1800
         labels: {severity: info}

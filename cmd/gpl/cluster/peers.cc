@@ -1,6 +1,9 @@
+#include "cluster/reservations.h"
 #include "commands.h"
+#include "gpl/client/job_words.h"
 #include "gpl/client/status_table.h"
 #include "gpl/client/submission.h"
+#include "gpl/client/text_table.h"
 #include "gpl/core/unknown_queue.h"
 #include "gpl/posix/clock.h"
 #include "gpl/startup/peer_addition.h"
@@ -15,28 +18,42 @@ constexpr OptionRow peers_rows[] = {
      "with add: worker (the default) only runs jobs; admin may also vote and keep second copies"},
     {"binary", Kind::list, "FILE", "Options:", "with add: a build of gpl for another platform"},
     {"no-wait", Kind::flag, "", "Options:", "with drain: do not wait for the peer's jobs to end"},
+    {"deadline", Kind::value, "TIME",
+     "Options:", "with drain: stop preemptible jobs now, and all others at TIME"},
+    {"for", Kind::list, "NAME,...",
+     "Options:", "with reserve: these people. Others run only preemptible jobs there"},
+    {"maintenance", Kind::flag, "", "Options:", "with reserve: nobody. Remaining jobs are stopped"},
+    {"from", Kind::value, "TIME", "Options:", "with reserve: the start (default: now)"},
+    {"until", Kind::value, "TIME",
+     "Options:", "with reserve: the end (default: none). A duration counts from the start"},
+    {"reason", Kind::value, "TEXT", "Options:", "with reserve: shown to everybody"},
     {"json", Kind::flag, "", "Options:", "print the list as JSON"},
     {"quiet", Kind::flag, "", "Options:", "print only peer names and errors"},
     peers_row,
 };
 
 constexpr const char* peers_help_head =
-    R"(List the cluster's machines (peers), or change their membership.
+    R"(List the cluster's machines (peers), or add, drain, reserve or remove one.
 
   gpl peers
   gpl peers add ssh://lab2          make lab2 a worker of this cluster
   gpl peers drain lab2              prepare lab2 for a reboot
-  gpl peers drain lab2 cuda:1       take one GPU out of service
+  gpl peers drain lab2 cuda:1 --deadline 30m
+  gpl peers reserve lab2 --for ana,bob
+  gpl peers reserve lab2 --maintenance --from '2027-03-01 08:00' --until 4h
   gpl peers forget lab3             remove lab3, which is permanently down
 
 Usage: gpl peers [OPTIONS] [drain|resume [PEER] [GPU]]
        gpl peers [OPTIONS] add ssh://[USER@]HOST[:PORT]
+       gpl peers [OPTIONS] reserve PEER [GPU]
+       gpl peers [OPTIONS] unreserve PEER [NUMBER]
        gpl peers [OPTIONS] forget PEER
        gpl peers [OPTIONS] recover
 
   add       copy gpl to HOST if it is missing, enrol HOST and start a worker
   drain     start no new jobs on PEER, and wait until its running jobs end
   resume    let a drained PEER start jobs again
+  reserve   keep PEER for some people, or for maintenance; unreserve undoes it
   forget    remove an unreachable PEER. Its running jobs are lost, and so are
             output files that have no second copy
   recover   continue from this machine's copy of the queue, when so many
@@ -45,7 +62,8 @@ Usage: gpl peers [OPTIONS] [drain|resume [PEER] [GPU]]
 
 PEER is a name or an ID from 'gpl peers --json'. For drain and resume, the
 default is this machine. With a GPU, such as cuda:1, they apply only to that
-GPU. Resuming a machine also resumes its GPUs.
+GPU. Resuming a machine also resumes its GPUs. TIME is a local time, a duration
+such as 2h, or 'now'.
 )";
 
 int list_peers(client::Session& session, const ParsedOptions& options) {
@@ -64,12 +82,14 @@ int list_peers(client::Session& session, const ParsedOptions& options) {
   }
   const client::Screen screen{posix::wall_clock(), terminal_width()};
   const auto& peers = status.value().peers;
-  return print(client::peers_text(peers, screen, peers.size() > 1, true));
+  return print(client::peers_text(peers, screen, peers.size() > 1, true) +
+               format_reservations(status.value()));
 }
 
-/// Returns the GPU that follows drain or resume, or "". A peer's name has no colon.
+/// Returns the GPU that follows drain, resume or reserve, or "". A peer's name has no colon.
 std::string named_gpu(const std::vector<std::string>& words) {
-  const bool takes_gpu = words.size() > 1 && (words[0] == "drain" || words[0] == "resume");
+  const bool takes_gpu =
+      words.size() > 1 && (words[0] == "drain" || words[0] == "resume" || words[0] == "reserve");
   const std::size_t colon = words.back().find(':');
   return takes_gpu && colon != std::string::npos && accelerator_kind(words.back().substr(0, colon))
              ? words.back()
@@ -79,15 +99,21 @@ std::string named_gpu(const std::vector<std::string>& words) {
 /// "" when the words make sense.
 std::string peers_fault(const ParsedOptions& options) {
   const std::vector<std::string>& words = options.rest;
-  if (options.has("binary") && (words.empty() || words.front() != "add"))
-    return "--binary applies only to 'gpl peers add'";
-  if (options.has("role")) {
-    if (words.empty() || words.front() != "add") return "--role applies only to 'gpl peers add'";
-    if (options.last("role") != "worker" && options.last("role") != "admin")
-      return "--role must be worker or admin";
-  }
-  if (words.empty())
-    return options.has("no-wait") ? "--no-wait applies only to 'gpl peers drain'" : "";
+  constexpr std::pair<const char*, const char*> actions[] = {
+      {"binary", "add"},     {"role", "add"},      {"no-wait", "drain"},
+      {"deadline", "drain"}, {"for", "reserve"},   {"maintenance", "reserve"},
+      {"from", "reserve"},   {"until", "reserve"}, {"reason", "reserve"}};
+  for (const auto& [option, action] : actions)
+    if (options.has(option) && (words.empty() || words.front() != action))
+      return std::string("--") + option + " applies only to 'gpl peers " + action + "'";
+  if (options.has("role") && options.last("role") != "worker" && options.last("role") != "admin")
+    return "--role must be worker or admin";
+  if (options.has("deadline"))
+    if (const auto at = future_time_of(options, "deadline", posix::wall_clock()); !at.ok())
+      return at.error().message;
+  if (words.empty()) return "";
+  if (words.front() == "reserve" || words.front() == "unreserve")
+    return reservation_fault(options, named_gpu(words));
   if (words.front() == "recover")
     return words.size() == 1
                ? ""
@@ -97,15 +123,14 @@ std::string peers_fault(const ParsedOptions& options) {
     if (const auto address = client::SshAddress::parse(words[1]); !address.ok())
       return address.error().message;
   } else if (words.front() != "drain" && words.front() != "resume" && words.front() != "forget")
-    return "unknown action '" + words.front() + "'. Expected add, drain, resume, forget or recover";
+    return "unknown action '" + words.front() +
+           "'. Expected add, drain, resume, reserve, unreserve, forget or recover";
   if (words.front() == "forget" && words.size() < 2)
     return "forget needs the name of the peer to remove";
   if (words.size() > (named_gpu(words).empty() ? 2U : 3U) ||
       (words.size() == 3 && !named_gpu({words[0], words[1]}).empty()))
     return "expected only one peer: " + shell_words(words) +
            (words.front() == "forget" ? "" : ". One GPU, such as cuda:1, may follow it");
-  if (options.has("no-wait") && words.front() != "drain")
-    return "--no-wait applies only to 'gpl peers drain'";
   return "";
 }
 
@@ -118,10 +143,63 @@ bool is_only_given_up(client::Session& session, const std::string& peer) {
          });
 }
 
+void say_remaining_jobs(const wire::JobList& list, const client::Voice& voice) {
+  constexpr std::size_t max_jobs = 20;
+  for (const wire::JobSummary& job :
+       std::span(list.jobs).first(std::min(list.jobs.size(), max_jobs)))
+    voice.say(name_of_job(job.id) + " of " + client::format_user(job) + " is still there, " +
+              (job.started_at ? "after " + format_short(posix::wall_clock() - *job.started_at)
+                              : "starting") +
+              ": " + client::shortened(job.name.empty() ? shell_words(job.command) : job.name, 60));
+  if (list.jobs.size() > max_jobs) voice.say("'gpl status' lists the other jobs");
+}
+
+int drain_peer(Call& call, const std::string& peer, const std::string& gpu) {
+  std::optional<Instant> deadline;
+  if (call.options.has("deadline")) {
+    const Result<Instant> at = future_time_of(call.options, "deadline", posix::wall_clock());
+    if (!at.ok()) return usage_error("peers", at.error().message);
+    deadline = at.value();
+  }
+  const bool waits = !call.options.has("no-wait");
+  // A request that is repeated after a lost connection keeps its deadline.
+  const auto make_request = [&]() -> wire::Question {
+    wire::DrainPeer request{peer, waits, gpu};
+    if (deadline) *request.deadline = std::max(*deadline - posix::wall_clock(), Duration{});
+    request.lists_jobs = true;
+    return request;
+  };
+  const std::string place = gpu.empty() ? "peer" : "GPU";
+  const std::string waiting = "waiting for the " + place +
+                              "'s jobs to end. Ctrl-C stops waiting; the " + place +
+                              " keeps draining";
+  posix::Timer notice = say_if_long(*call.session, call.voice, waiting);
+  bool has_listed = false;
+  std::optional<wire::Answer> last;
+  const auto receive = [&](wire::Answer&& answer) {
+    const auto* list = std::get_if<wire::JobList>(&answer);
+    if (list == nullptr) last = std::move(answer);
+    if (list == nullptr || list->jobs.empty() || std::exchange(has_listed, true)) return;
+    say_remaining_jobs(*list, call.voice);
+    call.voice.say(deadline ? "preemptible jobs are stopped now, and all others at " +
+                                  client::local_time(*deadline, client::Shown::second)
+                            : "to stop them, repeat the command with --deadline DUR");
+    notice.cancel();
+    if (waits) call.voice.say(waiting);
+  };
+  const client::Asked asked = call.session->ask(make_request(), receive, make_request);
+  const Status waited = call.session->run_until([&] { return last.has_value(); });
+  if (waited.ok() && std::holds_alternative<wire::Done>(*last)) return 0;
+  return complain_of_answer(waited.ok() ? client::Session::unexpected(*last) : waited.error(),
+                            *call.session);
+}
+
 int do_peers(Call& call) {
   const ParsedOptions& options = call.options;
   if (options.rest.empty()) return list_peers(*call.session, options);
   const std::string gpu = named_gpu(options.rest);
+  if (options.rest.front() == "reserve") return reserve_peer(call, gpu);
+  if (options.rest.front() == "unreserve") return unreserve_peer(call);
   const std::string peer = options.rest.size() > (gpu.empty() ? 1U : 2U) ? options.rest[1] : "";
   if (options.rest.front() == "add") {
     const Status added =
@@ -134,7 +212,7 @@ int do_peers(Call& call) {
   if (call.session->ssh() && peer.empty() && options.rest.front() != "recover")
     return usage_error("peers",
                        "with ssh://, name the peer that you mean ('gpl peers' lists them)");
-  posix::Timer word;
+  if (options.rest.front() == "drain") return drain_peer(call, peer, gpu);
   wire::Question question = wire::ResumePeer{peer, gpu};
   std::optional<client::NotTaken> not_taken;
   if (options.rest.front() == "forget") {
@@ -142,14 +220,6 @@ int do_peers(Call& call) {
     not_taken.emplace(*call.session, nullptr, call.voice);
   }
   if (options.rest.front() == "recover") question = wire::RecoverCluster{};
-  if (options.rest.front() == "drain") {
-    question = wire::DrainPeer{peer, !options.has("no-wait"), gpu};
-    word = say_if_long(
-        *call.session, call.voice,
-        gpu.empty()
-            ? "waiting for the peer's jobs to end. Ctrl-C stops waiting; the peer keeps draining"
-            : "waiting for the GPU's jobs to end. Ctrl-C stops waiting; the GPU keeps draining");
-  }
   const Status done = call.session->do_it(question);
   if (!done.ok()) return complain_of_answer(done.error(), *call.session);
   if (options.rest.front() == "forget")
@@ -174,7 +244,7 @@ int do_peers(Call& call) {
 }  // namespace
 
 const Command peers_command = {.name = "peers",
-                               .summary = "list machines, or add, drain, resume or forget one",
+                               .summary = "list machines, or add, drain, reserve or forget one",
                                .run = do_peers,
                                .options = peers_rows,
                                .help = peers_help_head,

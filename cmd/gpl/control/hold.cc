@@ -4,6 +4,7 @@ namespace gpl::cmd {
 namespace {
 
 constexpr OptionRow hold_rows[] = {
+    {"lock", Kind::flag, "", "Options:", "as an administrator: the job's owner cannot release it"},
     everyone_row,
     {"quiet", Kind::flag, "", "Options:", "print only errors"},
     peers_row,
@@ -35,7 +36,8 @@ JOB is a job number, a list such as 1-3,8, a job name, 'last' (your newest job)
 or 'all' (your jobs that have not ended).
 )";
 
-int ask_each(Call& call, const char* command, wire::Question (*question)(JobId)) {
+int ask_each(Call& call, const char* command,
+             const std::function<wire::Question(JobId)>& question) {
   if (Status whole = require_whole_jobs(command, call.jobs); !whole.ok())
     return usage_error(command, whole.error().message);
   return change_each(
@@ -48,7 +50,9 @@ int hold(Call& call) {
     if (status_of(chosen.job).state == JobState::starting)
       call.voice.say("note: " + name_of_job(chosen.job.id) +
                      " is already assigned to a machine, and may start despite the hold");
-  return ask_each(call, "hold", [](JobId job) -> wire::Question { return wire::HoldJob{job}; });
+  return ask_each(call, "hold", [&](JobId job) {
+    return wire::HoldJob{job, call.options.has("lock")};
+  });
 }
 
 int release(Call& call) {
@@ -70,7 +74,7 @@ const Command hold_command = {.name = "hold",
 const Command release_command = {.name = "release",
                                  .summary = "allow held jobs to start",
                                  .run = release,
-                                 .options = hold_rows,
+                                 .options = std::span(hold_rows).subspan(1),
                                  .help = release_help,
                                  .takes = Takes::job,
                                  .needs = Needs::active_jobs,

@@ -17,6 +17,9 @@ constexpr OptionRow modify_rows[] = {
     {"gpus", Kind::value, "N", "Options:", "set the number of GPUs of a waiting job"},
     {"gpu-memory", Kind::value, "SIZE", "Options:", "set the minimum GPU memory of a waiting job"},
     {"replicas", Kind::value, "N", "Options:", "set the number of replicas of a service"},
+    {"lock", Kind::flag, "", "Options:",
+     "as an administrator: the job's owner cannot raise the new time limit, priority, --array "
+     "limit or replicas"},
     everyone_row,
     {"quiet", Kind::flag, "", "Options:", "print only errors"},
     peers_row,
@@ -72,6 +75,9 @@ Result<JobChange> change_of(const ParsedOptions& options) {
     if (!bytes.ok()) return Error{Code::invalid, "--gpu-memory: " + bytes.error().message};
     *change.gpu_memory_bytes = bytes.value();
   }
+  if (options.has("lock") && !change.time_limit && !change.priority && !*change.task_limit &&
+      !*change.replicas)
+    return Error{Code::invalid, "--lock needs --time-limit, --priority, --array or --replicas"};
   if (change == JobChange())
     return Error{Code::invalid,
                  "nothing to change. Pass --priority, --time-limit, --name, --array, --gpus, "
@@ -137,7 +143,8 @@ int modify(Call& call) {
       *call.session, call.jobs,
       [&](const client::ChosenJob& job) {
         return wire::ModifyJob{job.job.id,
-                               adds_time(call.options) ? added_to(job.job, change) : change};
+                               adds_time(call.options) ? added_to(job.job, change) : change,
+                               call.options.has("lock")};
       },
       ignore);
   return std::max({held, changed, change_each(*call.session, to_hold, release, ignore)});

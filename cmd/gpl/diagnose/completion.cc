@@ -10,6 +10,7 @@
 #include "gpl/core/environment.h"
 #include "gpl/jobspec/job_request.h"
 #include "gpl/migrate/format_1.h"
+#include "gpl/posix/clock.h"
 #include "gpl/probe/machine.h"
 #include "gpl/probe/python_env.h"
 
@@ -238,11 +239,18 @@ void add_peers(Candidates& to) {
   for (const wire::PeerSummary& peer : cluster().peers) to.add(peer.view.name, peer.state);
 }
 
-/// After `gpl peers drain` or `resume`: the GPUs of the peer, if one was named.
+/// After `gpl peers drain`, `resume` or `reserve`: the GPUs of the peer, if one was named.
 void add_gpus_of(const std::string& name, Candidates& to) {
   for (const wire::PeerSummary& peer : cluster().peers)
     if (is_meant(name, peer.view))
       for (const Accelerator& card : peer.view.accelerators) to.add(card.id, card.name);
+}
+
+void add_rules_of(const std::string& name, Candidates& to) {
+  for (const wire::PeerSummary& peer : cluster().peers)
+    if (is_meant(name, peer.view))
+      for (const AccessRule& rule : *peer.view.rules)
+        to.add(std::to_string(rule.number), format_rule(rule, posix::wall_clock()));
 }
 
 void add_environments(Candidates& to) {
@@ -279,6 +287,7 @@ void add_values(Candidates& to, const OptionRow& row) {
   if (value == "ROLE") return to.add_all({"admin", "user", "observer", "worker"});
   if (value == "SPEC") return add_frameworks(to);
   if (value == "PEER") return add_peers(to);
+  if (value == "NAME,..." && row.name == "for") return add_members(to);
   if (value.starts_with("JOB")) return add_jobs(to, false);
 }
 
@@ -307,9 +316,13 @@ void add_words(Candidates& to, Takes takes, Words before) {
       return add_jobs(to, false);
     case Takes::peer_word:
       if (!before.empty() && before.back() == "add") return;
-      if (before.size() > 1 && (before.front() == "drain" || before.front() == "resume"))
+      if (before.size() > 1 &&
+          (before.front() == "drain" || before.front() == "resume" || before.front() == "reserve"))
         return add_gpus_of(before.back(), to);
-      return before.empty() ? to.add_all({"add", "drain", "resume", "forget", "recover"})
+      if (before.size() > 1 && before.front() == "unreserve")
+        return add_rules_of(before.back(), to);
+      return before.empty() ? to.add_all({"add", "drain", "resume", "reserve", "unreserve",
+                                          "forget", "recover"})
                             : add_peers(to);
     case Takes::function:
       return to.ask_shell("files");
@@ -320,7 +333,8 @@ void add_words(Candidates& to, Takes takes, Words before) {
       if (before.empty()) to.add_all({"stop", "restart"});
       return;
     case Takes::data_word:
-      if (before.empty()) to.add_all({"ls", "rm", "pin", "unpin", "prune"});
+      if (before.empty()) to.add_all({"ls", "rm", "pin", "unpin", "prune", "rm-home"});
+      if (before.size() == 1 && before.front() == "rm-home") add_members(to);
       return;
     case Takes::key_word:
       if (before.empty()) return to.add_all({"show", "new", "set", "derive", "rotate"});

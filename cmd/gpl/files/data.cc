@@ -13,6 +13,7 @@ namespace gpl::cmd {
 namespace {
 
 constexpr OptionRow data_rows[] = {
+    {"on", Kind::value, "PEER", "Options:", "with rm-home: only on this machine"},
     {"json", Kind::flag, "", "Options:", "with ls: print the list as JSON"},
     {"quiet", Kind::flag, "", "Options:", "print only IDs and errors"},
     peers_row,
@@ -28,19 +29,21 @@ constexpr const char* data_help_head =
 
 Usage: gpl data [OPTIONS] [ls|prune]
        gpl data [OPTIONS] rm|pin|unpin NAME...
+       gpl data [OPTIONS] rm-home [PERSON]
 
-  ls     list the cached inputs, and each machine's disk usage (default)
-  prune  delete all inputs that are not pinned and that no unfinished job needs,
-         and the compile caches and built environments that are not in use
-  rm     delete NAME from every machine's cache
-  pin    keep NAME cached even if no job uses it
-  unpin  allow NAME to be evicted again
+  ls       list the cached inputs, and each machine's disk usage (default)
+  prune    delete all inputs that are not pinned and that no unfinished job
+           needs, and the compile caches and built environments not in use
+  rm       delete NAME from every machine's cache
+  pin      keep NAME cached even if no job uses it
+  unpin    allow NAME to be evicted again
+  rm-home  empty the home that system workers made for PERSON's jobs, or yours
 
 The cache holds --data paths, working directories and Python environments, so
 that later jobs upload only what changed. NAME is a path given to --data, its
 last component, or an ID from 'gpl data ls'. Your original files are not
 affected, but after rm or prune a job can be rerun only with your current files.
-This command needs the cluster key; a client key is not enough.
+Except for emptying your own home, this command needs an administrator.
 )";
 
 /// One data set on all peers that have it.
@@ -68,11 +71,16 @@ std::vector<KeptSet> kept_sets(const wire::DataSets& said) {
 }
 
 Json disk_usage_json(const wire::DiskUsage& usage) {
+  const auto home_json = [](const wire::HomeUsage& home) {
+    return Json{{"user", home.person}, {"bytes", home.bytes}};
+  };
   return {{"peer", usage.peer},
           {"inputs_bytes", usage.inputs_bytes},
           {"jobs_bytes", usage.jobs_bytes},
           {"copies_bytes", usage.copies_bytes},
           {"caches_bytes", usage.caches_bytes},
+          {"homes_bytes", wire::homes_bytes(usage)},
+          {"homes", list_of(*usage.homes, home_json)},
           {"other_bytes", usage.other_bytes},
           {"free_bytes", usage.free_bytes},
           {"complete", usage.is_complete}};
@@ -81,17 +89,28 @@ Json disk_usage_json(const wire::DiskUsage& usage) {
 std::string format_disk_usage(const std::vector<wire::DiskUsage>& machines) {
   client::TextTable table{
       {"MACHINE", "INPUTS", "JOBS", "COPIES", "CACHES", "OTHER", "TOTAL", "FREE"}, {}};
+  client::TextTable homes{{"MACHINE", "HOME OF", "SIZE"}, {}};
+  for (const wire::DiskUsage& usage : machines)
+    for (const wire::HomeUsage& home : *usage.homes)
+      homes.rows.push_back(
+          {{printable(usage.peer), printable(home.person), format_file_size(home.bytes)}});
+  const auto add_homes = [&](std::vector<std::string>& cells, const std::string& cell) {
+    if (!homes.rows.empty()) cells.insert(cells.end() - 3, cell);
+  };
+  add_homes(table.header, "HOMES");
   for (const wire::DiskUsage& usage : machines) {
     auto& row = table.rows.emplace_back();
     row = {{printable(usage.peer), format_file_size(usage.inputs_bytes),
             format_file_size(usage.jobs_bytes), format_file_size(usage.copies_bytes),
             format_file_size(usage.caches_bytes), format_file_size(usage.other_bytes),
-            format_file_size(usage.inputs_bytes + usage.jobs_bytes + usage.copies_bytes +
-                             usage.caches_bytes + usage.other_bytes),
-            format_file_size(usage.free_bytes)},
+            format_file_size(wire::total_bytes(usage)), format_file_size(usage.free_bytes)},
            usage.is_complete ? "" : "at least; measuring took too long"};
+    add_homes(row.cells, format_file_size(wire::homes_bytes(usage)));
   }
-  return client::to_text(table, terminal_width()) +
+  return (homes.rows.empty() ? ""
+                             : client::to_text(homes, terminal_width()) +
+                                   "'gpl data rm-home PERSON' empties a home.\n\n") +
+         client::to_text(table, terminal_width()) +
          "INPUTS includes earlier versions and checkpoints. CACHES is the jobs' GPL_CACHE_DIR.\n"
          "'gpl data prune' deletes unused inputs and caches.\n"
          "'gpl forget JOB' deletes a job's checkpoint and output files.";
@@ -145,6 +164,24 @@ int prune_data(Call& call) {
   return 0;
 }
 
+int clear_home(Call& call) {
+  const std::string person = call.options.rest.size() > 1 ? call.options.rest[1] : "";
+  const auto done =
+      call.session->ask_for<wire::DataSets>(wire::ClearHome{person, call.options.last("on")});
+  if (!done.ok()) return complain_of_answer(done.error(), *call.session);
+  bool has_cleared = false;
+  for (const wire::DiskUsage& usage : *done.value().usage) {
+    if (usage.homes->empty()) continue;
+    call.voice.say("emptied the home of " + usage.homes->front().person + " on " + usage.peer);
+    has_cleared = true;
+  }
+  for (const std::string& problem : done.value().problems) call.voice.complain(problem);
+  if (!has_cleared && done.value().problems.empty())
+    complain((person.empty() ? "you have" : in_quotes(person) + " has") +
+             " no home that a system worker has made. 'gpl data ls' lists them");
+  return has_cleared && done.value().problems.empty() ? 0 : 1;
+}
+
 /// All versions of one name.
 Result<std::vector<KeptSet>> sets_named(const std::vector<KeptSet>& sets, std::string word) {
   std::error_code no_folder;
@@ -187,12 +224,18 @@ bool change_data(Call& call, const KeptSet& kept) {
 
 std::string data_fault(const ParsedOptions& options) {
   const std::vector<std::string>& words = options.rest;
+  if (!words.empty() && words.front() == "rm-home")
+    return words.size() > 2 || words.back().empty() ||
+                   (options.has("on") && options.last("on").empty())
+               ? "rm-home takes at most one PERSON, and no name may be empty"
+               : "";
+  if (options.has("on")) return "--on applies only to 'gpl data rm-home'";
   if (words.empty()) return "";
   if (words.front() == "ls" || words.front() == "prune")
     return words.size() == 1 ? "" : words.front() + " takes no arguments";
   if (words.front() != "rm" && words.front() != "pin" && words.front() != "unpin")
     return "unknown subcommand " + in_quotes(words.front()) +
-           ": expected ls, rm, pin, unpin or prune";
+           ": expected ls, rm, pin, unpin, prune or rm-home";
   return words.size() > 1 ? ""
                           : words.front() + " needs a NAME. Run 'gpl data ls' to list the cache";
 }
@@ -200,6 +243,7 @@ std::string data_fault(const ParsedOptions& options) {
 int do_data(Call& call) {
   const std::vector<std::string>& words = call.options.rest;
   if (!words.empty() && words.front() == "prune") return prune_data(call);
+  if (!words.empty() && words.front() == "rm-home") return clear_home(call);
   wire::AskData request;
   request.with_usage = words.size() < 2 && (call.options.has("json") || !call.options.has("quiet"));
   const auto said = call.session->ask_for<wire::DataSets>(request);

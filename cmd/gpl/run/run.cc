@@ -207,7 +207,8 @@ Result<Explanation> explain(client::Session* session, client::SubmissionRequest 
     request.job = made.value().job();
   }
   Result<wire::Explained> explained = session->ask_for<wire::Explained>(
-      wire::AskExplanation{std::nullopt, request.job.requirement, request.job.spec.time_limit});
+      wire::AskExplanation{std::nullopt, request.job.requirement, request.job.spec.time_limit,
+                           false, std::optional(*request.job.preemptible)});
   if (!explained.ok()) return std::move(explained).error();
   return for_nodes(std::move(explained.value().explanation), least_peers(request.job.shape));
 }

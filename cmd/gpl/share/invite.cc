@@ -62,11 +62,29 @@ std::string invite_fault(const ParsedOptions& options) {
   return invitation.ok() ? "" : invitation.error().message;
 }
 
+bool is_former_person(const wire::Members& members, const std::string& name) {
+  bool is_listed = false;
+  for (const MemberRecord& member : members.roster.members) {
+    if (member.name != name || member.is_machine()) continue;
+    if (member.is_current(members.now)) return false;
+    is_listed = true;
+  }
+  return is_listed;
+}
+
 int do_invite(Call& call) {
   const roster_change::Invite invite = read_invitation(call.options).value();
   const Result<auth::JoinTicket> ticket =
       startup::request_ticket(*call.session, invite, call.voice);
   if (!ticket.ok()) return complain_of_answer(ticket.error(), *call.session);
+  const auto members = call.session->ask_for<wire::Members>(wire::AskMembers{});
+  if (!members.ok())
+    complain("warning: cannot check for a former member of this name: " + members.error().message);
+  else if (invite.role != MemberRole::worker && is_former_person(members.value(), invite.name))
+    complain(
+        "warning: a former member was named " + invite.name +
+        ". Whoever uses this ticket inherits that member's jobs, logs, files, homes, quota and "
+        "reservations. For another person, choose another name");
   const std::string validity =
       call.options.has("expires") ? format_duration(invite.valid_for) : "24h";
   call.voice.say(invite.role == MemberRole::worker

@@ -15,6 +15,11 @@ constexpr OptionRow quota_rows[] = {
     {"gpus", Kind::value, "N", "Options:", "cap on GPUs in use at once, or 'none'"},
     {"cpus", Kind::value, "N", "Options:", "cap on CPUs in use at once, or 'none'"},
     {"memory", Kind::value, "SIZE", "Options:", "cap on memory reserved at once, or 'none'"},
+    {"default-time", Kind::value, "DUR",
+     "Options:", "time limit of a job that sets none, or 'none'"},
+    {"max-time", Kind::value, "DUR", "Options:", "longest time limit of a job, or 'none'"},
+    {"default-memory", Kind::value, "SIZE",
+     "Options:", "memory of a job that requests none, or 'none'"},
     {"default", Kind::flag, "", "Options:", "change the default for everybody instead of NAME"},
     {"reset", Kind::flag, "", "Options:", "remove the earlier settings"},
     {"json", Kind::flag, "", "Options:", "print the list as JSON"},
@@ -23,10 +28,11 @@ constexpr OptionRow quota_rows[] = {
 };
 
 constexpr const char* quota_help =
-    R"(List or set people's shares of the cluster and their resource caps.
+    R"(List or set people's shares of the cluster, resource caps and time limits.
 
   gpl quota --default --gpus 4          at most 4 GPUs for each person
   gpl quota ana --share 2 --gpus none   twice the share, and no GPU cap
+  gpl quota --default --default-time 4h --max-time 3d
   gpl quota ana --reset                 back to the default
 
 Usage: gpl quota [OPTIONS] [NAME]
@@ -43,11 +49,17 @@ bool changes_quota(const QuotaChange& change) {
 Result<std::uint64_t> parse_quota_value(const std::string& option, const std::string& text) {
   if (text == "none" && option != "share") return no_cap;
   std::optional<std::uint64_t> value = number_in<std::uint64_t>(text);
-  if (option == "memory") {
+  if (option.ends_with("time")) {
+    const Result<Duration> time = parse_duration(text);
+    if (!time.ok()) return Error{Code::invalid, "--" + option + ": " + time.error().message};
+    return static_cast<std::uint64_t>(time.value().count_ms);
+  }
+  if (option.ends_with("memory")) {
     const Result<std::uint64_t> size = parse_size(text);
-    if (!size.ok()) return Error{Code::invalid, "--memory: " + size.error().message};
+    if (!size.ok()) return Error{Code::invalid, "--" + option + ": " + size.error().message};
     if (value > 0U)
-      return Error{Code::invalid, "--memory " + text + " needs a unit, such as " + text + "GiB"};
+      return Error{Code::invalid,
+                   "--" + option + " " + text + " needs a unit, such as " + text + "GiB"};
     value = size.value();
   }
   if (value) return std::min(*value, no_cap - 1);
@@ -61,14 +73,16 @@ Result<QuotaChange> parse_quota_change(const ParsedOptions& options) {
     return Error{Code::invalid, "expected either one NAME or --default"};
   QuotaChange change{std::nullopt, {}, options.has("reset")};
   if (!options.rest.empty()) change.person = options.rest.front();
+  QuotaSettings& to = change.settings;
   for (const auto& [option, field] :
-       {std::pair{"share", &QuotaSettings::share}, std::pair{"gpus", &QuotaSettings::gpus},
-        std::pair{"cpus", &QuotaSettings::cpus},
-        std::pair{"memory", &QuotaSettings::memory_bytes}}) {
+       {std::pair{"share", &to.share}, std::pair{"gpus", &to.gpus}, std::pair{"cpus", &to.cpus},
+        std::pair{"memory", &to.memory_bytes}, std::pair{"default-time", &*to.default_time_ms},
+        std::pair{"max-time", &*to.max_time_ms},
+        std::pair{"default-memory", &*to.default_memory_bytes}}) {
     if (!options.has(option)) continue;
     const Result<std::uint64_t> value = parse_quota_value(option, options.last(option));
     if (!value.ok()) return value.error();
-    change.settings.*field = value.value();
+    *field = value.value();
   }
   if (const Status valid = validate(change); !valid.ok()) return valid.error();
   if (changes_quota(change) && !change.person && !options.has("default"))
@@ -81,19 +95,32 @@ std::string quota_fault(const ParsedOptions& options) {
   return change.ok() ? "" : change.error().message;
 }
 
+Json quota_json(const Quota& quota, Json json) {
+  const auto value = [](std::uint64_t amount) { return amount == no_cap ? Json() : Json(amount); };
+  json.update({{"share", quota.share},
+               {"caps", views::amounts_json(quota.caps)},
+               {"default_time_ms", value(quota.job->default_time_ms)},
+               {"max_time_ms", value(quota.job->max_time_ms)},
+               {"default_memory_bytes", value(quota.job->default_memory_bytes)}});
+  return json;
+}
+
 int print_quotas(const wire::UsageReport& report, bool as_json) {
   if (as_json) {
     const auto row = [](const wire::PersonUsage& each) {
-      return Json{{"name", each.person},
-                  {"share", each.quota.share},
-                  {"caps", views::amounts_json(each.quota.caps)}};
+      return quota_json(each.quota, {{"name", each.person}});
     };
-    const Json defaults{{"share", report.defaults.share},
-                        {"caps", views::amounts_json(report.defaults.caps)}};
-    return print(
-        to_text({{"schema", 1}, {"default", defaults}, {"people", list_of(report.people, row)}}));
+    return print(to_text({{"schema", 1},
+                          {"default", quota_json(report.defaults, Json::object())},
+                          {"people", list_of(report.people, row)}}));
   }
   client::TextTable table{{"USER", "SHARE", "GPUS", "CPUS", "MEMORY"}, {}};
+  const bool has_job_limits =
+      !report.defaults.job.is_default() || std::ranges::any_of(report.people, [](const auto& each) {
+        return !each.quota.job.is_default();
+      });
+  if (has_job_limits)
+    table.header.insert(table.header.end(), {"DEFAULT TIME", "MAX TIME", "DEFAULT MEMORY"});
   const auto add = [&](const std::string& name, const Quota& quota) {
     const auto count = [](std::uint64_t cap) {
       return cap == no_cap ? "no cap" : std::to_string(cap);
@@ -101,8 +128,11 @@ int print_quotas(const wire::UsageReport& report, bool as_json) {
     const std::uint64_t memory = quota.caps.memory_bytes;
     table.rows.push_back(
         {{name, std::to_string(quota.share), count(quota.caps.gpus), count(quota.caps.cpus),
-          memory == no_cap ? "no cap" : format_memory_size(memory)},
+          memory == no_cap ? "no cap" : format_memory_size(memory),
+          format_time_limit(quota.job->default_time_ms), format_time_limit(quota.job->max_time_ms),
+          format_memory_limit(quota.job->default_memory_bytes)},
          ""});
+    table.rows.back().cells.resize(table.header.size());
   };
   add("(default)", report.defaults);
   for (const wire::PersonUsage& each : report.people) add(format_person(each.person), each.quota);

@@ -1,6 +1,7 @@
 #include "commands.h"
 #include "gpl/auth/join_ticket.h"
 #include "gpl/client/submission.h"
+#include "gpl/config/system_worker.h"
 #include "gpl/core/text.h"
 
 namespace gpl::cmd {
@@ -22,7 +23,8 @@ Usage: gpl revoke [OPTIONS] NAME|ID
 
 Connections are closed, including forwards, and new ones are refused. A person's
 jobs continue until you cancel them. Jobs on a revoked machine are lost, so run
-'gpl peers drain' first if you can. Only administrators can revoke.
+'gpl peers drain' first if you can. A login on a machine with the system worker
+can still submit jobs there. Only administrators can revoke.
 )";
 
 std::string revoke_fault(const ParsedOptions& options) {
@@ -83,6 +85,12 @@ int do_revoke(Call& call) {
   if (!members.unreachable.empty())
     complain("warning: unreachable peers learn of this only when they reconnect: " +
              in_words(members.unreachable));
+  if (const auto* socket = std::get_if<std::string>(&call.session->peer_place());
+      socket != nullptr && *socket == config::system_socket)
+    call.voice.say(
+        "a login on a machine with the system worker can submit jobs without being a "
+        "member. If " +
+        name + " has one, lock it as well");
   if (!members.roster.key_retired_at)
     complain(
         "warning: the shared key still admits anyone who has a copy. Retire it with 'gpl key "
