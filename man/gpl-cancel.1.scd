@@ -17,7 +17,8 @@ status* shows which signal ended it. A cancelled job is not retried, regardless 
 
 The command returns once the cancellation is stored durably. Cancelling a job that has
 already ended prints a notice and is not an error. An error for one job does not affect
-the others. Only the submitter of a job and the owner of the peer can cancel it.
+the others. Only a job's owner and administrators can cancel it. *gpl-status*(1) and an
+attached *gpl run* show who cancelled another person's job.
 
 _JOB_ is a job number, a list such as *1-3,8*, a job name, *last*, or *all* for your jobs
 that have not ended. See JOBS in *gpl*(1). _JOB_._TASK_ and _JOB_._FIRST-LAST_ select

@@ -2,12 +2,13 @@ gpl-data(1)
 
 # NAME
 
-gpl-data - list, pin or remove cached job inputs
+gpl-data - show disk usage, and pin or remove cached job inputs
 
 # SYNOPSIS
 
 *gpl data* [_OPTIONS_] [*ls*|*prune*]++
-*gpl data* [_OPTIONS_] *rm*|*pin*|*unpin* _NAME_...
+*gpl data* [_OPTIONS_] *rm*|*pin*|*unpin* _NAME_...++
+*gpl data* [_OPTIONS_] *rm-home* [_PERSON_]
 
 # DESCRIPTION
 
@@ -25,8 +26,8 @@ role worker. If that frees too little, the peer refuses uploads and jobs. A clie
 over TCP then tries up to three other peers. On the full machine itself, the refusal names one for *--peers*.
 
 _NAME_ is a path, its last component, or an ID from the list. Names with the same ID refer
-to the same content. This command requires the cluster key; a client key is not
-sufficient.
+to the same content. Only administrators can use this command, except that users can
+empty their own homes.
 
 # COMMANDS
 
@@ -34,7 +35,9 @@ sufficient.
 	List the latest version of each path on each peer, and all pinned versions. This is
 	the default. A second table divides each state directory into INPUTS (all versions and
 	checkpoints, stored and unpacked), JOBS (private copies, output and output files), COPIES
-	(of other machines' results), CACHES (see *JOB CACHES*) and OTHER. Measuring stops after 30 seconds.
+	(of other machines' results), CACHES (see *JOB CACHES*) and OTHER. On system workers,
+	HOMES counts the homes of generated accounts, and another table lists them by person.
+	Measuring stops after 30 seconds.
 
 *prune*
 	Delete from every peer all inputs that are not pinned and that no unfinished job needs.
@@ -52,6 +55,12 @@ sufficient.
 
 *unpin*
 	Allow the data to be evicted again.
+
+*rm-home*
+	Delete everything in the home that each system worker has generated for the jobs of
+	_PERSON_, or for yours. This also works on a full disk. A home is skipped, with an error,
+	while a job of its account is assigned to that machine. The homes of existing accounts are
+	never touched. Only an administrator can name a _PERSON_.
 
 # KINDS
 
@@ -91,11 +100,15 @@ hourly limits when they end. You can delete that directory while no job runs.
 
 # OPTIONS
 
+*--on* _PEER_
+	With *rm-home*, only on this machine.
+
 *--json*
 	With *ls*, print one object with *schema*, *data* and *disks*. Each element of *data* has *id*,
 	*kind*, *name*, *size_bytes*, *used_ms* (the time of last use, accurate to ten
 	minutes), *pinned* and *peers*. Each element of *disks* has *peer*, *inputs_bytes*,
-	*jobs_bytes*, *copies_bytes*, *caches_bytes*, *other_bytes*, *free_bytes* and *complete*.
+	*jobs_bytes*, *copies_bytes*, *caches_bytes*, *homes_bytes*, *other_bytes*, *free_bytes*,
+	*complete* and *homes*, a list of objects with *user* and *bytes*.
 
 *--quiet*
 	Print only IDs and errors.
@@ -112,7 +125,7 @@ hourly limits when they end. You can delete that directory while no job runs.
 	Success.
 
 *1*
-	No peer has data of that name, or the change failed on some peers.
+	No peer has that data or home, or the change failed on some peers.
 
 *2*
 	Usage error.

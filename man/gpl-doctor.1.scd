@@ -20,6 +20,9 @@ nothing. These findings concern other machines:
 	A warning for each machine to which other peers cannot connect, with the port to open,
 	and for each link of this peer that is relayed. The list ends after about 32 lines.
 
+*peers*
+	A warning for each other machine that takes no jobs because of a fault, such as a full disk.
+
 *voters*
 	A warning if some voters have a battery and others do not. See *vote* in *gpl.toml*(5).
 

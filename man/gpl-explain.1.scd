@@ -11,7 +11,7 @@ gpl-explain - show why a job is waiting
 # DESCRIPTION
 
 The first line gives one of these verdicts, or reports that the job is running or has
-ended.
+ended. It also reports a coming drain or maintenance, and who cancelled the job.
 
 *fits*
 	The job could start now.
@@ -28,7 +28,7 @@ ended.
 	No known peer could run the job, even when idle.
 
 *held*
-	The job is held until *gpl release*.
+	The job is held until *gpl release*. The line names the administrator who locked it.
 
 *blocked*
 	The job is waiting for a job given to *--after*, or for a *--service*. A service is
@@ -36,7 +36,9 @@ ended.
 	latter case the line starts with *idle*.
 
 The following lines list every reason why each peer cannot run the job: what was
-requested, what the peer has, and who is using it. The closest match follows. The
+requested, what the peer has, and who is using it. A machine or GPU that is
+reserved for other people or for maintenance has the reason code *reserved*; see
+*gpl-peers*(1). The closest match follows. The
 reasons come from the same rules that the scheduler uses. For a service, the state of each
 replica and the last failure follow.
 
@@ -61,8 +63,8 @@ large array or in a large cluster.
 
 *--json*
 	Print one object per job, in the format of *gpl run --explain --json*; see
-	*gpl-run*(1). Here *verdict* can also be *held* or *blocked*. *reason* names a quota
-	or share as in *gpl-status*(1), or is null.
+	*gpl-run*(1). Here *verdict* can also be *held* or *blocked*. *reason* names a quota,
+	share or reservation as in *gpl-status*(1), or is null.
 	*estimated_start_ms* is in milliseconds since the epoch, or null. *blocking_job* is the
 	holder of the reservation or the submitting job, or null.
 

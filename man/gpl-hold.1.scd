@@ -18,10 +18,17 @@ despite the hold; the command says so. If it was assigned ahead (*--assign-ahead
 The job keeps its position in the submission order. An error for one job does
 not affect the others.
 
+*gpl-status*(1) shows who held another person's job. Its owner can release it, unless the
+hold has *--lock*.
+
 _JOB_ is a job number, a list such as *1-3,8*, a job name, *last*, or *all* for your jobs
 that have not ended. See JOBS in *gpl*(1).
 
 # OPTIONS
+
+*--lock*
+	Allow only administrators to release the job. Its owner can still cancel it. Only for
+	administrators, and needs feature level 5.
 
 *--everyone*
 	Make *last* and *all* include other users' jobs.
@@ -43,7 +50,8 @@ With several jobs, the highest code applies.
 	Success, even if the job was already in the requested state.
 
 *1*
-	A job does not exist, belongs to another user, or has ended.
+	A job does not exist, belongs to another user, or has ended. Also if someone who is not an
+	administrator sets or releases a lock.
 
 *2*
 	Usage error.

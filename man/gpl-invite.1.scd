@@ -15,8 +15,8 @@ it first becomes _NAME_, so send it over a private channel. *gpl-revoke*(1) canc
 administrators can invite, and all peers must run *gpl* 0.2.0 or later.
 
 Each device needs its own ticket. Devices that join under one name are one user, and have
-the same role. A name that is invited again after a revocation still owns its earlier jobs,
-so do not give it to someone else while those exist.
+the same role. A former member's name keeps its jobs, logs, files, homes, quota and
+reservations. The command warns of that. Give a new person another name.
 
 A worker that is not the system worker runs everybody's jobs in its own account. *gpl invite*
 warns of that, unless it reaches the cluster through a system worker, here or through ssh.

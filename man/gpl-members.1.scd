@@ -33,12 +33,13 @@ Administrators also see unused tickets. The states are:
 	invite, join, enrol (an administrator's machine), revoke and rotate.
 
 *cluster*
-	drain, resume, forget and recover for peers; remove, when a peer has left a cluster that
-	has members; pin, unpin and remove for data; quota; and serve with *--everyone*.
+	drain, resume, reserve, unreserve, forget and recover for peers; remove, when a peer has
+	left a cluster that has members; pin, unpin and remove for data; remove for another
+	person's home; quota; and serve with *--everyone*.
 
 *job*
 	cancel, hold, release, modify, forget, signal, exec and rerun, if an administrator
-	applies them to another member's job. Reading is not recorded.
+	applies them to another person's job, including that of a local user. Reading is not recorded.
 
 Membership events are part of the change itself. The others are recorded afterwards, and are
 lost if the peer stops at that moment or has no leader for a minute. For a holder of the

@@ -108,6 +108,14 @@ All have the label *peer*.
 *gpl_peer_info*{version, role}, *gpl_peer_up*
 	The first is always 1. The second is 1 if the peer is reachable.
 
+*gpl_peer_closed*, *gpl_peer_draining*
+	The first is 1 if the peer takes no new jobs, for any reason except a reservation. The
+	second is 1 if it is draining or drained.
+
+*gpl_peer_disk_bytes*, *gpl_peer_disk_usable_bytes*
+	The size of the disk of the state directory, and its free space beyond gpl's reserve. At
+	0, the peer takes no jobs.
+
 *gpl_peer_awaits_gpus*
 	1 while the peer waits for its driver to list its GPUs.
 

@@ -11,7 +11,7 @@ gpl-modify - change a job's priority, time limit, name or replicas
 # DESCRIPTION
 
 *gpl modify* changes queued or running jobs. A change to an array applies to all its
-tasks.
+tasks. *gpl-status*(1) shows who changed another person's job.
 
 _JOB_ is a job number, a list such as *1-3,8*, a job name, *last*, or *all* for your jobs
 that have not ended. See JOBS in *gpl*(1).
@@ -25,7 +25,8 @@ that have not ended. See JOBS in *gpl*(1).
 *--time-limit* _DUR_
 	Set the time limit, counted from the start of the job. A job that has already run
 	longer is terminated immediately. *none* or *0s* removes the limit. +_DUR_ extends an
-	existing limit.
+	existing limit. Only an administrator can extend it beyond *--max-time* of
+	*gpl-quota*(1), or into a reservation that excludes the job; see *gpl-peers*(1).
 
 *--name* _NAME_
 	Rename the job, even if it has ended. A service cannot be renamed.
@@ -42,6 +43,11 @@ that have not ended. See JOBS in *gpl*(1).
 *--replicas* _N_
 	Set the number of replicas of a service, at least 1. A lower number drains the
 	highest-numbered replicas; see UPDATES in *gpl-serve*(1).
+
+*--lock*
+	Keep the job's owner from raising the new *--time-limit*, *--priority*, *--array* or
+	*--replicas*. The owner can still lower them. An administrator's later change of a value
+	without *--lock* unlocks it. Only for administrators, and needs feature level 5.
 
 *--everyone*
 	Make *last* and *all* include other users' jobs.
@@ -61,7 +67,7 @@ that have not ended. See JOBS in *gpl*(1).
 	Success.
 
 *1*
-	A job does not exist or has ended, or the change does not apply to it.
+	A job does not exist or has ended, or the change does not apply to it or is not permitted.
 
 *2*
 	Usage error.

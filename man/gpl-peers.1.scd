@@ -2,13 +2,15 @@ gpl-peers(1)
 
 # NAME
 
-gpl-peers - list, add, drain, resume or remove peers, or recover a cluster
+gpl-peers - list, add, drain, reserve or remove peers, or recover a cluster
 
 # SYNOPSIS
 
 *gpl peers* [_OPTIONS_]++
 *gpl peers* [_OPTIONS_] *add* ssh://[_USER_@]_HOST_[:_PORT_]++
 *gpl peers* [_OPTIONS_] *drain*|*resume* [_PEER_] [_GPU_]++
+*gpl peers* [_OPTIONS_] *reserve* _PEER_ [_GPU_]++
+*gpl peers* [_OPTIONS_] *unreserve* _PEER_ [_NUMBER_]++
 *gpl peers* [_OPTIONS_] *forget* _PEER_++
 *gpl peers* [_OPTIONS_] *recover*
 
@@ -18,7 +20,7 @@ Without a subcommand, *gpl peers* lists the machines of the cluster with their s
 reserved resources, as *gpl-status*(1) does. With several machines, it also shows each
 one's consensus role (leader, voter or learner), its labels, and the address at which the
 queried peer is connected to it, if any. The role is in the PART column. A narrow
-terminal omits columns, starting with MEMORY.
+terminal omits columns, starting with MEMORY. A second table lists any reservations.
 
 ```
 PEER  STATE    PART     ADDRESS        GPUS IN USE  LABELS  VERSION
@@ -34,6 +36,10 @@ _PEER_ is a name, or an ID if several peers have that name. The default is the q
 peer: this machine's, or else the one that *gpl-run*(1) would connect to. The subcommands
 require the cluster key or ownership of the queried peer. With *--peers* ssh://_HOST_,
 _PEER_ has no default.
+
+_TIME_ is *now*, a duration such as *2h*, or a local time: _YYYY-MM-DD_, _HH:MM_[:_SS_] of
+today, or both. It must not be in the past. A duration is at most 36,500 days.
+Deadlines and reservations need feature level 5.
 
 # COMMANDS
 
@@ -58,7 +64,8 @@ _PEER_ has no default.
 
 *drain*
 	Stop starting jobs on the peer, and wait until none is running there. Use it before
-	maintenance or removal. Running jobs finish normally, and each slot of an array may
+	maintenance or removal. The command lists up to 20 of those jobs, and their owners get
+	a notice. Without *--deadline*, they finish normally, and each slot of an array may
 	still start its next task. The peer keeps draining if you interrupt the command, and
 	stays drained across restarts until *resume*. Replicas of services move to machines that
 	have room; see LOST AND DRAINED MACHINES in *gpl-serve*(1).
@@ -67,9 +74,19 @@ _PEER_ has no default.
 	has no tasks and the worker has stopped sampling it, so that it can be reset. Jobs that
 	fit only on that card wait. This needs feature level 4.
 
+	Root and the worker's account can always drain their own machine, even if it has the
+	role worker.
+
 *resume*
 	Allow jobs to start on the peer and on all of its GPUs again, or only on _GPU_. The
-	worker probes its GPUs at once.
+	worker probes its GPUs at once. This also cancels the deadline.
+
+*reserve*
+	Keep the peer, or one of its GPUs, for the people in *--for*, or for *--maintenance*.
+	Only administrators can change reservations. See RESERVATIONS.
+
+*unreserve*
+	Remove a reservation. If the peer has several, give a _NUMBER_ from *gpl peers*.
 
 *forget*
 	Remove an unreachable peer from the cluster. Its attempts end as lost, or are retried
@@ -87,6 +104,58 @@ _PEER_ has no default.
 	leader of two machines, or two of three machines. It is refused while there is a
 	leader, unless that is this peer, which was restored from a backup within the last day
 	and is connected to no other. Read RECOVERY first.
+
+# RESERVATIONS
+
+A job starts only where the reservations admit it for its whole *--time-limit* and
+*--grace*. A job without a time limit is therefore kept out by every future reservation that
+excludes its owner. This also applies to administrators' jobs.
+
+A reservation for people admits their jobs, and everybody's *--preemptible* jobs. The
+regular jobs of those people preempt the latter. Their jobs prefer the reserved machine, and
+other jobs prefer unreserved ones. Other people's regular jobs that already run there continue;
+stop them with *drain --deadline*. Replicas of services move if another machine has room,
+from 10 minutes before the start.
+
+Maintenance admits no job. A preemptible job may start until its grace period no longer
+fits before it. The leader stops the remaining jobs early enough for their grace periods to end
+at the start.
+
+A job that no reservation will ever admit is refused, unless it has *--allow-pending*.
+Maintenance without an end only makes jobs wait. A reservation of a GPU does not affect
+jobs without GPUs.
+
+Where reservations overlap, only one applies. These rules decide, in order:
+
+. Maintenance comes first.
+. The one that ends first applies, so a loan overrides a permanent reservation.
+. That of a GPU overrides that of its machine.
+. The newest applies.
+
+A new reservation replaces one for the same machine or GPU if both have the same start, and
+the same people or the same end. Starts in the past count as equal. Maintenance replaces
+only maintenance.
+
+A machine has at most 32 reservations, and loses them when it leaves the cluster.
+
+# STOPPED JOBS
+
+A drain's deadline and maintenance stop a job as its time limit would, with its *--signal*,
+*--grace* and *--checkpoint*. These jobs are then queued again without using a retry:
+
+- Jobs with *--preemptible*.
+- Replicas of services. Their connections get up to 30 seconds first.
+- Batch scripts, unless they have *--no-requeue*.
+- Other jobs with *--checkpoint*, *--on-loss retry* or *--on-loss restart*, except sessions
+  and jobs that read standard input.
+
+Any other attempt ends as timed out, with exit code 124, and *--retries* applies.
+
+*gpl-status*(1) shows the time of the stop. A job that is not preemptible also gets a notice
+on its standard error. Maintenance is announced up to 24 hours ahead.
+
+A deadline uses the drained machine's clock, and survives a restart. It also applies
+while the cluster has no leader, but preemptible jobs then run until the deadline too.
 
 # RECOVERY
 
@@ -132,6 +201,27 @@ Three admin machines avoid this.
 *--no-wait*
 	With *drain*, return without waiting for running jobs.
 
+*--deadline* _TIME_
+	With *drain*, stop preemptible jobs now, and all others at _TIME_. Their grace periods
+	start then. See STOPPED JOBS. A later *drain* keeps the deadline unless it gives a new one.
+
+*--for* _NAME_,...
+	With *reserve*, the people, as *gpl-usage*(1) names them. May be repeated, up to 2,048
+	bytes in all, with a separator for each name. An unknown name causes a warning.
+
+*--maintenance*
+	With *reserve*, admit nobody, and stop the remaining jobs.
+
+*--from* _TIME_
+	With *reserve*, the start. Default: now.
+
+*--until* _TIME_
+	With *reserve*, the end, before the year 2900. A duration counts from the start.
+	Default: none.
+
+*--reason* _TEXT_
+	With *reserve*, up to 200 bytes that everybody can read.
+
 *--json*
 	Print {"schema": 1, "feature_level": N, "peers": [...]}. Each element has *peer*,
 	*id*, *state*, *part* (the consensus role), *address*, *labels* and the other keys
@@ -153,7 +243,8 @@ Three admin machines avoid this.
 
 *1*
 	The peer does not exist, permission was denied, or the peer was resumed while *drain*
-	was waiting. For *add*, one of its steps failed.
+	was waiting. For *add*, one of its steps failed. For *reserve* and *unreserve*, the
+	change was refused.
 
 *2*
 	Usage error.
@@ -168,6 +259,9 @@ gpl peers
 gpl peers add ssh://ana@lab2
 gpl peers drain && sudo reboot
 gpl peers resume
+gpl peers drain lab2 cuda:1 --deadline 30m
+gpl peers reserve lab2 --for ana,bob
+gpl peers reserve lab2 --maintenance --from '2027-03-01 08:00' --until 4h
 gpl peers forget old-desktop
 gpl peers recover
 ```

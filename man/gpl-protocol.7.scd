@@ -141,7 +141,9 @@ the GPU idle limit, log keys, proofs of checkpoints, jobs that are assigned ahea
 Level 5 adds layered inputs, files for each task, patterns and generations of checkpoints,
 job layouts, *--same-path*, copies of the edits in sessions, a record of spawned calls in the history, and
 the status of a peer that is restored or has not caught up, device keys through ssh, and the
-private queue's shells and job numbers.
+private queue's shells and job numbers. It also adds access rules, deadlines of drains,
+limits for each job in quotas, the authors and locks of changes, daily usage, and the homes of
+job accounts.
 
 A released message keeps its number, and a released struct keeps its fields. A new
 alternative, enumeration value or field is appended and has a level. On this page,
@@ -474,15 +476,17 @@ upload bytes@5, forward for?@5)
 *10 ask cluster* ()
 	Response: cluster status.
 
-*11 ask explanation* (job?, requirement, time limit?@3, estimates start@5)
+*11 ask explanation* (job?, requirement, time limit?@3, estimates start@5,
+is preemptible?@5)
 	Asks why a job is waiting, or where a job with _requirement_ would run. Response:
-	explained.
+	explained. Without a job, access rules and the quota's limits for each job apply only if
+	_is preemptible_ is present.
 
 *12 cancel job* (job, tasks?)
 	Response: done, also if the job was already cancelled.
 
-*13 hold job* (job)
-	Response: done.
+*13 hold job* (job, locks@5)
+	_Locks_ is as in hold. Response: done.
 
 *14 release job* (job)
 	Response: done.
@@ -547,12 +551,14 @@ below@5, with earlier@5)
 	gpl 0.1.0 deletes the files. At level 5, _only fetched_ without paths reports that the
 	value of a spawned call was read, and also goes to the leader. Response: done.
 
-*23 drain peer* (peer, wait, device@4)
+*23 drain peer* (peer, wait, device@4, deadline?@5, lists jobs@5, by@5)
 	Stops assigning new tasks to a peer. _Peer_ is a name, an ID of 16 hex digits if
 	the name is ambiguous, or "" for the peer that receives the request. Response:
 	done. With _wait_, done is sent once nothing runs there, and refused is sent if
 	the peer is resumed first. With a _device_, such as "cuda:1", only that card is
 	drained.
+	_Deadline_ is a duration from now. With _lists jobs_, a job list of up to 500 remaining
+	jobs precedes the last response. _By_ counts only from a peer that relays the request.
 
 *24 resume peer* (peer, device@4)
 	Without a _device_, the peer's drained cards are resumed too. Response: done.
@@ -635,8 +641,8 @@ takes record@5, batch...@5)
 	directory. If _packages_ is "", asks whether any peer has an environment there;
 	such a peer offers it from then on. Response: environment found.
 
-*40 modify job* (job, change)
-	Response: done.
+*40 modify job* (job, change, locks@5)
+	_Locks_ is as in modify. Response: done.
 
 *41 withdraw job* (request)
 	Withdraws a submission. Response: done, once the submission has created either no
@@ -704,8 +710,8 @@ takes record@5, batch...@5)
 *57 set quota* (change)
 	Level 3. Only for administrators. Response: done or refused.
 
-*58 ask usage* ()
-	Level 3. Observers may send it too. Response: usage report.
+*58 ask usage* (days?@5)
+	Level 3. Observers may send it too. _Days_ limits the times to a day range. Response: usage report.
 
 *59 add pool* (id, definition?)
 	Level 3. The peer makes a dry run, and will drive the pool. _Id_ is random, and a
@@ -776,6 +782,17 @@ takes record@5, batch...@5)
 	public key, and _proof_ its transmit key of libsodium's crypto_kx with the challenge.
 	The peer ignores a false proof.
 
+*75 change rules* (peer, removed..., added?)
+	Level 5. Only for administrators. Proposes the command of that name. _Peer_ is as in drain
+	peer, and _removed_ has at most 32 numbers. The receiver sets the rule's author, and its
+	start if that has passed. Response: done, or refused.
+
+*76 clear home* (person, peer, caller)
+	Level 5. Empties a person's generated homes on _peer_, or on all peers for "". _Person_
+	is "" for the caller, and only an administrator may name one. _Caller_ is a submitter, and
+	counts only from a peer that relays the request. Response: data sets, whose _usage_ has
+	the homes that were emptied.
+
 # PEER RESPONSES
 
 *0 hello* (oldest protocol, newest protocol, version, user@3, job level@5, challenge@5) _(+)_
@@ -800,8 +817,8 @@ free bytes@5)
 *4 tree kept* (tree)
 	_Tree_ is the tree's ID: the BLAKE2b-256 of its manifest.
 
-*5 submitted* (job)
-	The job is durable.
+*5 submitted* (job, note@5)
+	The job is durable. _Note_ names the defaults that it got from its quota.
 
 *6 output* (at, data, skipped bytes, written at, ends attempt@3)
 	Bytes of one stream, starting at position _at_. _Skipped bytes_ before that
@@ -924,8 +941,9 @@ at?, has output, ran, unsaved, stores files@3, replicas...@3) _(+)_
 	The machines that may serve clients. A client keeps its other keys unless the list _is
 	complete_ or they are _untrusted_.
 
-*34 usage report* (defaults, people...)
+*34 usage report* (defaults, people..., first day?@5)
 	Level 3. _Defaults_ is a quota. _People_ has a person usage for each name, in order.
+	_First day_ is the first day on record, if the requested days may lack earlier usage.
 
 *35 pools* (pools...)
 	Level 3. A pool summary for each pool, by name.
@@ -1406,13 +1424,13 @@ encoded like a message. The field _at_ is the time at which the command was crea
 	_took_ their total duration on the peer's clock. _Delay_ is the time from the end of the
 	last one to _at_, if the peer was down or cut off meanwhile. That time is not charged.
 
-*5 cancel* (job, tasks?, at)
-	As cancel job.
+*5 cancel* (job, tasks?, at, by@5)
+	As cancel job. Here and below, the actor _by_ is recorded in the job oversight.
 
-*6 hold* (job, at)
-	As hold job.
+*6 hold* (job, at, by@5, locks@5)
+	As hold job. With _locks_, _by_ must be an administrator, and only one can release the job.
 
-*7 release* (job, at)
+*7 release* (job, at, by@5)
 	As release job.
 
 *8 peer up* (peer, life, was, offer, at)
@@ -1440,8 +1458,11 @@ encoded like a message. The field _at_ is the time at which the command was crea
 *14 set epoch* (epoch, at)
 	Starts a new epoch after *gpl peers recover*.
 
-*15 modify* (job, change, at)
+*15 modify* (job, change, at, by@5, locks@5)
 	Changes a job that has not ended. From level 4 on, it can also rename an ended job.
+	With _locks_, an administrator's new values become the job's _ceilings_. Without it, they
+	lift them. Anyone else's change is refused if it exceeds a ceiling, or extends the time
+	limit beyond the quota or into a barring access rule.
 
 *16 withdraw* (request, at)
 	Cancels the job with this request key, or refuses its submission if that arrives
@@ -1494,7 +1515,7 @@ keeps@5, older was@5, older?@5)
 	Level 3. Starts an idle service. It has no effect on any other job.
 
 *23 set quota* (change, at)
-	Level 3. Changes a share or caps. An assignment that would exceed a cap is refused.
+	Level 3. Changes a quota. An assignment that would exceed a cap is refused.
 
 *24 usage tick* (elapsed, at)
 	Level 3. Decays usage by _elapsed_, at most 7 days, which the leader measures on its
@@ -1531,7 +1552,7 @@ keeps@5, older was@5, older?@5)
 *31 set history limits* (age?, jobs?, at)
 	Level 4. Changes the given history limits, by which the leader proposes prune.
 
-*32 requeue* (job, tasks?, holds, at)
+*32 requeue* (job, tasks?, holds, at, by@5)
 	Level 4. Stops the assigned tasks of a batch script, and queues them again without using
 	a retry. With _holds_, the job is also held. A later cancel overrides it.
 
@@ -1554,6 +1575,16 @@ keeps@5, older was@5, older?@5)
 *37 recall calls* (calls..., at)
 	Level 5. Queues the calls of at most 1,024 assignments again. Their home peer has not granted
 	them. An assignment that has ended, or holds its slot, is ignored.
+
+*38 change rules* (peer, removed..., added?, at)
+	Level 5. Removes the peer's access rules that have ended, and those with the numbers in
+	_removed_. Then numbers and adds _added_, which may replace others as in *gpl-peers*(1).
+	An assignment that a rule bars at its _at_ is refused.
+
+*39 evict* (placing, cause, by, at)
+	Level 5. Stops an assignment, or all nodes of its gang. Causes: none (refused), drain,
+	maintenance. _By_ is a name. The tasks are queued again or end as timed out; see STOPPED
+	JOBS in *gpl-peers*(1). Has no effect if the assignment has ended or is stopping.
 
 # FUNCTIONS
 
@@ -1952,6 +1983,16 @@ gpu memory bytes?@4, is awaited?@4)
 	A time limit or task limit of 0 removes the limit. The GPUs can change only while the job
 	is held and has no assignment.
 
+*actor* (name, is admin)
+	The author of a command, as the proposing peer has authenticated them. _Name_ is "" for
+	the job's owner and for gpl itself.
+
+*job oversight* (actions..., is hold locked, ceilings)
+	The last 8 job actions, oldest first. _Ceilings_ is a job change.
+
+*job action* (by, action, detail, at)
+	As *changes* in *gpl-status*(1). Each string has at most 200 bytes.
+
 *history limits* (age, jobs)
 	See *--keep* and *--keep-jobs* in *gpl-history*(1).
 
@@ -1983,7 +2024,18 @@ locked?@4, hosts?@4, is exclusive@4, same path@5, gpu code?@5, tools?@5, shell?@
 	then queues the task again, and assigns to that worker a new job whose _builds for_ names
 	the waiting one. _Build_ in the waiting job's summary names the new job.
 
-*avoidance* (busy gpus, places...)
+*avoidance* (busy gpus, places..., claimant?@5)
+
+*claimant* (person, span?, yields)
+	A job as access rules see it. _Span_ is the time until its processes are gone. If it
+	_yields_, that is the time that it needs to stop, and only maintenance bars it.
+
+*access rule* (number, device, people..., from, until?, reason, by)
+	A reservation of *gpl-peers*(1). _Device_ is "" for the whole machine. Without _people_,
+	it is maintenance.
+
+*drain deadline* (device, at, by)
+	_At_ is by the clock of the drained machine.
 
 *avoided place* (peer, device, failures, is barred)
 
@@ -2011,7 +2063,9 @@ for, serves uv@3, activation@3, os@3, has import hook@4)
 *held data* (set, peer, used at, pinned)
 
 *disk usage* (peer, inputs bytes, jobs bytes, copies bytes, other bytes, free bytes, is complete,
-caches bytes)
+caches bytes, homes...@5)
+
+*home usage* (person, bytes)
 
 *gpu idleness* (stage, limit, waiter)
 	Stages: active, idle, warned, stopping. _Waiter_ is the job that needs the GPUs, or 0.
@@ -2136,8 +2190,8 @@ is ephemeral@3)
 	Level 4. Appends _next_, and replaces the copies of the keys in _earlier_. It has no
 	effect unless _was_ is the newest key, or empty for the first.
 
-*audit event* (kind, number, request, at, by, action, subject)
-	Kinds: membership, cluster, job.
+*audit event* (kind, number, request, at, by, action, subject, job@5)
+	Kinds: membership, cluster, job. Unless _job_ is 0, the event is also a job action of that job.
 
 *unlisted peer* (id, name)
 
@@ -2150,8 +2204,9 @@ is ephemeral@3)
 
 *signalled* (signal, core dumped, exceeded?@3)
 
-*timed out* (signal, gpu idle limit@4)
-	_Gpu idle limit_ is 0 if the time limit ended the attempt.
+*timed out* (signal, gpu idle limit@4, eviction@5)
+	_Eviction_ is a cause, as in evict. It and _gpu idle limit_ are 0 if the time limit ended
+	the attempt.
 	_Signal_ is the signal that killed the process, or 0 if it exited by itself when
 	asked to.
 
@@ -2170,7 +2225,7 @@ started at?, ended at?, tasks, waiting, running, succeeded, failed, outcome?, wh
 why, position, kept files, kept bytes, kept until?, left out bytes, client gone,
 description?, failed tasks..., cancelled, checkpoint, is own, status@3, user@3, copies?@3,
 submitted at level@3, service?@3, failing places...@4,
-build@4, folder@4, is call@4, record?@4, save failure@5) _(+)_
+build@4, folder@4, is call@4, record?@4, save failure@5, oversight?@5) _(+)_
 	_Folder_ is "" for a client that may not read the description.
 	_State_ is one of the strings queued, held, blocked, starting, running and ended.
 	_Position_ in the queue starts at 1. It is 0 for a job that is not queued or is
@@ -2192,8 +2247,8 @@ build@4, folder@4, is call@4, record?@4, save failure@5) _(+)_
 
 	Reasons: none, held, dependency, retry delay, keeper upgrade, peer unavailable,
 	resources, lost contact, max failures, service, idle, update, quota, fair share,
-	preempted, pool, gpu idle@4, environment@4, begin time@4, requeued@4.
-	For the last eleven, see
+	preempted, pool, gpu idle@4, environment@4, begin time@4, requeued@4, reserved@5, drain@5.
+	For the last thirteen, see
 	*gpl-status*(1). Retry delay means that the next attempt is
 	not due yet. Keeper upgrade means that the running keepers do not support an
 	option of the job. Peer unavailable means that the job's possible peers are
@@ -2216,7 +2271,7 @@ trials)
 
 *peer view* (name, id, host, accelerators..., environments..., problems..., labels...,
 holds..., cpus held, memory held, loads..., closed, reported at?, unreachable since?,
-data..., awaits gpus@4)
+data..., awaits gpus@4, rules...@5, deadlines...@5)
 	A peer's last report, and the resources that jobs hold there. _Closed_ is the
 	reason why it accepts no new tasks, or "".
 
@@ -2241,11 +2296,18 @@ is deadlocked@4, blocking job@5, start?@5)
 *quota change* (person?, settings, resets)
 	Without _person_, it changes the default. _Resets_ removes the earlier settings first.
 
-*quota settings* (share?, gpus?, cpus?, memory?)
-	An absent value is not changed. *gpl-quota*(1) lists the limits. A cap of 2^64 - 1
-	means no cap.
+*quota settings* (share?, gpus?, cpus?, memory?, default time ms?@5, max time ms?@5,
+default memory bytes?@5)
+	An absent value is not changed. *gpl-quota*(1) lists the limits. A cap or limit of 2^64 - 1
+	means none.
 
-*quota* (share, caps)
+*quota* (share, caps, job@5)
+
+*job limits* (default time ms, max time ms, default memory bytes)
+	The _job_ of a quota.
+
+*day range* (first, last)
+	Days in UTC since 1970-01-01. Both are included.
 
 *resource amounts* (gpus, cpus, memory)
 
@@ -2275,7 +2337,7 @@ is deadlocked@4, blocking job@5, start?@5)
 	python, framework missing, framework version, framework backend, framework device,
 	environment stayed, environment architecture, environment libc, environment interpreter,
 	framework driver@3, framework architecture@3, gpu integrated@3, time left@3, pool@3,
-	platform@3, container runtime@3, failing@4, same path@5.
+	platform@3, container runtime@3, failing@4, same path@5, reserved@5.
 
 *remedy* (change, now, effort)
 
@@ -2314,7 +2376,7 @@ is removed@5, is unfinished@5, role@5) _(+)_
 
 *peer offer* (name, host, accelerators..., environments..., problems..., labels...,
 feature level, closed, data..., others?, version@3, retiring keeper?@3, ephemeral?@3,
-awaits gpus@4, is leaving@4, links@4, path checks...@5)
+awaits gpus@4, is leaving@4, links@4, path checks...@5, deadlines...@5)
 	_Feature level_ is the highest level that this peer allows the cluster to reach. With
 	_awaits gpus_, its cards are not known yet, and GPU jobs wait instead of being refused.
 
@@ -2363,9 +2425,11 @@ is paused, is removed, failures, round start, last event, last error, engine pro
 *follower lag* (peer, entries)
 	Committed entries that the peer has not acknowledged.
 
-*peer load* (peer, gpus..., idle..., problem, sent bytes, received bytes, term, commit index, followers..., loop delay?@4)
+*peer load* (peer, gpus..., idle..., problem, sent bytes, received bytes, term, commit index, followers..., loop delay?@4,
+disk bytes@5, disk usable bytes@5)
 	_Problem_ is the reason for missing readings. Only the leader reports _followers_.
 	_Loop delay_ is the longest delay of the event loop in the last one to two minutes.
+	The disk is that of the state directory. _Disk bytes_ is 0 if it is unknown.
 
 *resource sample* (cpu percent?, memory bytes?, gpu percent?, gpu memory bytes?)
 	Of a job's running tasks on one machine.

@@ -2,7 +2,7 @@ gpl-quota(1)
 
 # NAME
 
-gpl-quota - list or set people's shares and resource caps
+gpl-quota - list or set people's shares, resource caps and time limits
 
 # SYNOPSIS
 
@@ -10,10 +10,10 @@ gpl-quota - list or set people's shares and resource caps
 
 # DESCRIPTION
 
-A quota consists of a share and of caps. The share decides who goes first on a busy
-cluster; see *gpl-usage*(1). The caps limit the resources that a person's jobs and
+A quota consists of a share, caps, and limits for each job. The share decides who goes
+first on a busy cluster; see *gpl-usage*(1). The caps limit the resources that a person's jobs and
 services reserve at the same time. A person inherits each value that is not set from the
-default, which is initially a share of 1 and no caps.
+default, which is initially a share of 1, without caps or limits.
 
 Without a setting, *gpl quota* lists the quotas, or that of _NAME_. Anyone can list them.
 Only administrators can change them.
@@ -25,6 +25,9 @@ settings of their own.
 A job waits while it would take its owner over a cap. A job that exceeds a cap by itself
 is rejected, unless it has *--allow-pending*. Jobs with *--preemptible* do not count
 against caps. Lowering a cap stops no running job.
+
+The limits for each job apply at submission, so a change does not affect existing jobs. The
+submitting command prints the defaults that a job gets. These limits need feature level 5.
 
 Quotas bind only members. A client with a shared key reports its own login name, and can
 report another one.
@@ -45,6 +48,19 @@ report another one.
 	Set the cap on requested memory, up to 1024 TiB, or *none*. _SIZE_ needs a unit,
 	as in *64GiB*. A job that requests no memory counts as 0.
 
+*--default-time* _DUR_
+	Set the time limit of jobs without *--time-limit*, or *none*. It applies to sessions,
+	but not to services. _DUR_ is above 0 and at most 36,500 days.
+
+*--max-time* _DUR_
+	Set the longest time limit, in the same range, or *none*. A job that requests more is
+	refused, and only an administrator can extend one beyond it. A job or service without a
+	time limit gets this one, unless a shorter default applies.
+
+*--default-memory* _SIZE_
+	Set the memory of jobs without *--memory*, above 0 and up to 1024 TiB, or *none*. It
+	is reserved, capped and enforced like *--memory*.
+
 *--default*
 	Change the default instead of a person's quota.
 
@@ -53,7 +69,9 @@ report another one.
 
 *--json*
 	Print an object with *schema*, *default* and the list *people*. The default and
-	each person have *share* and *caps*, as in *gpl-usage*(1). A person also has *name*.
+	each person have *share* and *caps*, as in *gpl-usage*(1), and
+	*default_time_ms*, *max_time_ms* and *default_memory_bytes*, which are null for none.
+	A person also has *name*.
 
 *--quiet*
 	Do not confirm a change.
@@ -70,7 +88,7 @@ report another one.
 	Success.
 
 *1*
-	Permission is denied, or the cluster is below feature level 3.
+	Permission is denied, or the cluster's feature level is too low. Shares and caps need level 3.
 
 *2*
 	Usage error.
@@ -83,6 +101,7 @@ report another one.
 ```
 gpl quota --default --gpus 4
 gpl quota ana --share 2 --gpus none
+gpl quota --default --default-time 4h --max-time 3d
 gpl quota ana --reset
 ```
 

@@ -11,6 +11,7 @@ gpl-release - allow held jobs to start
 # DESCRIPTION
 
 *gpl release* undoes *gpl-hold*(1). An error for one job does not affect the others.
+Only an administrator can undo *gpl hold --lock*. That also removes the lock.
 
 _JOB_ is a job number, a list such as *1-3,8*, a job name, *last*, or *all* for your jobs
 that have not ended. See JOBS in *gpl*(1).

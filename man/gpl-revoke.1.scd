@@ -23,6 +23,9 @@ key rotate* has been run, the shared key still admits anyone who has a copy.
 
 A person's jobs continue. The command lists up to 20 of them for *gpl-cancel*(1).
 
+A login on a machine with the system worker can submit jobs there without a membership. If
+the person has one, lock it too. The command prints a reminder when it runs on such a machine.
+
 A revoked machine's peer exits, and is removed as with *gpl peers forget*. Its jobs count as
 lost, although their processes keep running there. Results without a second copy are lost
 too, so drain the machine first if you can. To use it without the cluster afterwards, delete

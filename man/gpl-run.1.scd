@@ -87,7 +87,7 @@ warning. A default of the project does not.
 *--time-limit* _DUR_
 	Send SIGTERM when the job has run for _DUR_, and SIGKILL after *--grace*. The exit
 	code is 124. Time during which the machine is suspended counts, but staging does not.
-	Default: no limit.
+	Default: no limit, unless *gpl-quota*(1) sets a default or a maximum.
 
 *--gpu-idle-limit* _DUR_
 	Warn when all GPUs of a task have been at 2% utilization or less for _DUR_, from 1s to
@@ -158,7 +158,8 @@ warning. A default of the project does not.
 	*--checkpoint* directory is saved, and it is queued again without using a retry. All
 	nodes of a multi-node job stop together. It cannot be combined with *--stdin* or
 	*--tty*. Preemptible jobs do not preempt each other, and a service cannot be
-	preemptible. Needs a cluster.
+	preemptible. The job may also use machines that are reserved for other people; see
+	*gpl-peers*(1). Needs a cluster.
 
 *--assign-ahead*
 	Let a short job wait on a worker behind similar ones, which is faster for thousands of
@@ -432,6 +433,7 @@ start with ../ or be absolute paths inside the project.
 *--memory* _SIZE_
 	Require this much main memory. In a cluster it is reserved for the job. A job that
 	exceeds it there gets a warning, or is killed if its worker enforces limits.
+	*gpl-quota*(1) can set a default.
 
 *--framework* _SPEC_
 	Require a Python framework, with an optional PEP 440 version specifier: 'torch>=2.1',
@@ -1526,7 +1528,7 @@ and *nearest*. For *reason*, *blocking_job* and *estimated_start_ms*, see *gpl-e
 
 Each element of *peers* has *peer*, *fits* (yes, soon or no), *report_age_ms*,
 *free_by_ms*, *reasons* and *placement*. Each reason has a stable *code*, such as
-framework_missing, framework_version, same_path or gpu_held, and *subject*, *asked*, *has*, *free*,
+framework_missing, framework_version, same_path, reserved or gpu_held, and *subject*, *asked*, *has*, *free*,
 *holder* and *text*. Unknown values are null. In *fits*, soon means that the peer can run
 the job after a wait of any length. The table shows it as "later".
 

@@ -69,7 +69,7 @@ restart one replica.
 
 *--time-limit* _DUR_
 	End the whole service once one attempt of a replica has run for _DUR_. Default: no
-	limit.
+	limit, unless *gpl-quota*(1) sets *--max-time*.
 
 *--on-loss* _POLICY_
 	*wait*, *restart*, *retry* or *fail*. See LOST AND DRAINED MACHINES.
@@ -190,7 +190,8 @@ old replica keeps running there until it reconnects. *--on-loss* changes this:
 *gpl peers drain* moves ready replicas to other machines, one at a time. Each serves
 until its replacement is ready or has failed twice. It is instead drained first if the service has *--on-loss*
 or *--checkpoint*, or if a quota does not allow both. A replica for which there is no room keeps running, and
-*gpl peers drain* keeps waiting.
+*gpl peers drain* keeps waiting. With *--deadline*, and for maintenance, it is stopped and
+waits for room instead.
 
 # LOGS
 

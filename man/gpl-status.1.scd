@@ -62,7 +62,8 @@ They are not measurements of load. GPUS IN USE also counts these cards, as in
 - *unusable*: see *gpl-devices*(1).
 
 The reason for the first faulty or unavailable card follows the row. "waiting for driver"
-means that the peer's GPUs are not known yet.
+means that the peer's GPUs are not known yet. A drain's deadline and up to two reservations
+also follow the row; *gpl-peers*(1) lists them all.
 
 The states of a peer are:
 
@@ -104,6 +105,12 @@ jobs do not fit the height, ended and waiting jobs are omitted before running on
 *--all* and the filters add the columns SUBMITTED and DIRECTORY, and show the command after a
 job's name. A terminal shows only the last part of the directory. Four or more successful
 Python calls in a row share one line, except with _JOB_ or *--search*.
+
+## Changes
+
+With _JOB_, the lines *change* show the last 8 actions of people other than the job's owner,
+with their names and times. The line *locked* shows the values that *gpl modify --lock* has
+set. Both need feature level 5.
 
 ## Provenance
 
@@ -290,7 +297,8 @@ has the list *jobs*. Otherwise it has these keys:
 	fair_share (another person goes first), preempted, pool (see *gpl-pool*(1)),
 	environment (it is being built from a lock file),
 	begin_time and requeued (see *gpl-sbatch*(7)),
-	gpu_idle (past its *--gpu-idle-limit*) or null. Later releases may
+	gpu_idle (past its *--gpu-idle-limit*), reserved (a reservation keeps it from a machine),
+	drain (its machine or GPU is draining, or is due for maintenance) or null. Later releases may
 	add values. A peer of gpl 0.1.0 reports only lost_contact and max_failures.
 
 *why*
@@ -321,7 +329,8 @@ has the list *jobs*. Otherwise it has these keys:
 	is null if the job had no limit. See LIMITS in *gpl-worker*(1).
 
 	A job that was stopped for idle GPUs has the kind *timed out* and the *reason*
-	*GPU idle limit*.
+	*GPU idle limit*. The *reason* is *drain* or *maintenance* for the STOPPED JOBS of
+	*gpl-peers*(1).
 
 *exit_status*
 	The exit code of *gpl run* for this job.
@@ -335,6 +344,15 @@ has the list *jobs*. Otherwise it has these keys:
 *failing_places*
 	The places where the job kept failing although it works elsewhere: a list of objects
 	with *peer*, *device* (null for the whole machine) and *failures*.
+
+*changes*
+	A list of objects with *by*, *action*, *detail* and *at_ms*, oldest first. The actions
+	are cancel, hold, release, modify, requeue, exec, signal, forget, rerun, drain and
+	maintenance. *detail* has the tasks, the new values or the machine, in up to 200 bytes.
+
+*locks*
+	An object with *hold* (true after *gpl hold --lock*), and the locked *time_limit_ms*,
+	*priority*, *task_limit* and *replicas*.
 
 *checkpoint_state*
 	disabled, not_saved or saved.
@@ -490,8 +508,16 @@ With _JOB_ and no filter, a job has the object *used*.
 	True while the peer waits for its driver to list its GPUs.
 
 *holds*
-	The GPU reservations: a list of objects with *device*, *slice*,
+	The GPUs that jobs hold: a list of objects with *device*, *slice*,
 	*shared_memory_bytes*, *holder*, *since_ms* and *ends_by_ms*.
+
+*reservations*
+	Those of *gpl peers reserve* that have not ended: a list of objects with *number*,
+	*device* (null for the whole machine), *for* (a list of people), *maintenance*, *from_ms*,
+	*until_ms*, *reason* and *by*.
+
+*drain_deadlines*
+	A list of objects with *device*, *at_ms* and *by*.
 
 # EXIT STATUS
 

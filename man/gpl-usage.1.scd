@@ -45,6 +45,12 @@ can run it too.
 The cluster keeps the usage of 10,000 people. Beyond that, it drops the idle person without
 a quota who has the least recent usage.
 
+With *--since* or *--until*, the hours and BUSY cover that period, and the other columns are
+omitted. They come from daily totals in UTC, which start when the cluster reaches feature
+level 5 and outlive the jobs' records. The cluster keeps 50,000 totals, one for each person
+and day of use, and then drops the oldest day. The command warns if the period may include
+usage from before the first day on record.
+
 A GPU job's resources are free, and are no longer charged, once its last process is gone. The
 job counts as running until its results are stored. A machine does this for at most twice as many
 attempts as it has GPUs; further attempts keep their resources. So do services, failed tasks of
@@ -52,8 +58,8 @@ arrays, calls that were assigned ahead, and all jobs while a machine runs gpl 0.
 A job also keeps them for its own retry or requeue, for the next task of an array at its limit, and
 for a GPU job that depends on it, which would otherwise lose their turn.
 
-A service counts for its owner. Under a rootless worker, a job that is submitted from
-inside another job counts for the worker's account. A MIG slice or a *--gpu-share* job
+A service counts for its owner. From feature level 5 on, a job that is submitted from inside
+another job counts for that job's owner, also under a rootless worker. A MIG slice or a *--gpu-share* job
 counts as a whole GPU, and all GPU models count the same.
 
 A large or multi-node job reserves machines when its turn comes, and moves to others that
@@ -65,12 +71,25 @@ positions are estimates, because the order changes with usage.
 
 # OPTIONS
 
+*--since* _DAY_
+	Count from this day. _DAY_ is a date in UTC from 1970 on, such as *2027-03-01*, or an
+	age such as *30d*.
+
+*--until* _DAY_
+	Count up to and including this day. Default: today.
+
+*--csv*
+	Print the columns user, gpu_hours, gpu_measured_hours, gpu_busy_hours and cpu_hours,
+	with four decimals. A name that does not start with a letter gets a leading apostrophe, so
+	that a spreadsheet reads it as text. Not with *--json*.
+
 *--json*
 	Print an object with *schema* and the list *people*. Each person has *name*,
 	*gpu_hours*, *gpu_measured_hours* (those with a known load), *gpu_busy_hours*,
 	*cpu_hours*, *recent_fraction* (0 to 1), *share*, *queued_jobs*, *caps*,
 	*in_use* and *preemptible*. The last three are objects with *gpus*, *cpus* and
 	*memory_bytes*. An absent cap is null. *in_use* excludes preemptible jobs.
+	With a period, the object also has the dates *since* and *until*, and the hours cover it.
 
 *--peers* _HOST_[:_PORT_],...
 	Connect through these peers. See *--peers* in *gpl-run*(1).
@@ -84,7 +103,7 @@ positions are estimates, because the order changes with usage.
 	Success.
 
 *1*
-	The cluster is below feature level 3.
+	The cluster is below feature level 3, or below level 5 for a period.
 
 *2*
 	Usage error.
@@ -96,7 +115,7 @@ positions are estimates, because the order changes with usage.
 
 ```
 gpl usage
-gpl usage --json
+gpl usage --since 2027-01-01 --until 2027-01-31 --csv
 ```
 
 # SEE ALSO

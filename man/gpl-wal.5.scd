@@ -209,7 +209,9 @@ rerun from that peer. If the peer restarts before the next snapshot, it handles 
 like any damaged snapshot.
 
 From feature level 3 on, the state includes each person's quota and usage, in parts of at
-most 64 people.
+most 64 people. From level 5 on, a part also has up to 256 daily totals, each (day, person,
+gpu ms, cpu ms, gpu time). Peers' records then include their access rules, and jobs' records
+their job oversight; see *gpl-protocol*(7).
 
 # COMPACTION
 

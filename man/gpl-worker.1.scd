@@ -292,8 +292,8 @@ The system worker needs the new unit file, *systemctl daemon-reload*, and *syste
 restart* instead of *reload*. Until then, its new jobs fail with that advice.
 
 - Running jobs continue as the user *gpl*. They can still read the key, and can control
-  the new worker, which has the powers of root. Run *sudo gpl peers drain* first unless
-  you trust them.
+  the new worker, which can act as any job account. Run *sudo gpl peers drain* first
+  unless you trust them.
 - The old keeper gets no new jobs. They run elsewhere, or wait until its jobs have ended.
   Cancel its services to get there.
 - Jobs get new home directories, and cannot read caches in _/var/lib/gpl_ or other files
@@ -541,7 +541,7 @@ worker has not been able to look up since its start cannot submit.
 - A *--checkpoint* directory is not saved if it is a link to a place outside the job's
   directory.
 - Only a job's own copy of _/etc/passwd_ lists its account. If a program such as *useradd*
-  replaces the machine's file, running jobs lose that entry, but keep *$USER* and *$HOME*.
+  replaces the machine's file, the entry is missing for a moment, until the helper adds it again.
 
 # LIMITS
 
@@ -673,7 +673,7 @@ _peer.sock_
 
 _peer/_
 	The peer's identity, its write-ahead log (see *gpl-wal*(5)), its known and drained
-	GPUs, its last options, and the last 256 Python environments that jobs selected by path.
+	GPUs, the deadlines of drains (_deadlines_), its last options, and the last 256 Python environments that jobs selected by path.
 
 _attempts/_
 	The logs and output files of jobs that ran here. Logs of up to 16 KiB share the

@@ -138,7 +138,7 @@ command, each on one screen. *--help* lists all of them. *gpl help* _COMMAND_ is
 	Start a cluster member that runs no jobs. See *gpl-coordinator*(1).
 
 *peers*
-	List, add, drain, resume or remove peers, or recover a cluster. See *gpl-peers*(1).
+	List, add, drain, reserve or remove peers, or recover a cluster. See *gpl-peers*(1).
 
 *pool*
 	Start workers on Slurm or Kubernetes while jobs need them. See *gpl-pool*(1).
@@ -275,7 +275,8 @@ table has at most 4,096 columns. JSON has at most 64 levels, and keys of 1,024 b
 	The command line or the content of the job file is invalid. Nothing ran.
 
 *124*
-	The job reached its time limit or its GPU idle limit.
+	The job reached its time limit or its GPU idle limit, or was stopped for a drain or
+	for maintenance.
 
 *125*
 	*gpl* failed. For example, it could not read the job file, reach a peer, run the job
