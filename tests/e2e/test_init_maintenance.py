@@ -6,6 +6,7 @@ import pytest
 from conftest import NOBODY, eventually
 from empty_servers import ALL, empty_servers, files_of_gpl, give_program, init, peer_of, provide, switch_off
 from members import ok, refused
+from test_init import SYSTEMCTL
 
 TWO = ALL[:2]
 
@@ -139,6 +140,18 @@ def test_one_server_is_removed_with_its_service_and_can_return(lab):
     provide(lab2.bin, systemctl="exit 1")
     init(laptop, *TWO)
     assert ok(laptop, "run", "--on", "lab2", "--", "hostname") == "lab2"
+
+
+def test_a_lingering_mark_that_cannot_be_created_is_reported(gpl):
+    with empty_servers(gpl, 1) as (laptop, lab1):
+        init(laptop, "ssh://lab1")
+        [state] = {path.parent for path in lab1.base.glob("state/gpl/*/peer.sock")}
+        ok(lab1, "worker", "stop")
+        (state / "lingering").mkdir()
+        provide(lab1.bin, systemctl=SYSTEMCTL, loginctl="install -D /dev/null /var/lib/systemd/linger/ana")
+        report = init(laptop, "ssh://lab1")
+        assert "lab1: the worker survives logout and reboot" in report
+        assert f"warning: cannot create {state}/lingering" in report and "loginctl disable-linger" in report
 
 
 def test_the_next_command_says_how_to_continue_without_the_first_server(lab):

@@ -142,6 +142,21 @@ def test_a_long_name_is_recorded(run):
     assert "means local run L2" in run("submit", "--after", name, "--", "true").stderr.decode()
 
 
+@pytest.mark.parametrize("text", ["", "2x"])
+def test_a_damaged_record_of_a_name_is_an_error_until_a_run_replaces_it(run, text):
+    first = ok(run, "submit", "--name", "train", "--", "true")
+    ok(run, "run", "--name", "train", "--", "true")
+    records = list(run.state.glob("gpl/*/jobs/named/*"))  # of "train" and "last"
+    for record in records:
+        record.write_text(text)
+    done = run("submit", "--after", "train", "--", "true", text=True)
+    assert done.returncode != 0 and done.stdout == ""
+    assert any(f"{record} is damaged" in done.stderr for record in records) and "Give the job's number" in done.stderr
+    ok(run, "submit", "--after", first, "--", "true")
+    ok(run, "run", "--name", "train", "--", "true")
+    assert "means local run" in run("submit", "--after", "train", "--", "true", text=True).stderr
+
+
 def test_a_forgotten_checkpoint_is_gone(run):
     first = ok(run, "submit", "--checkpoint", "ck", "--", "sh", "-c", "mkdir -p ck; echo secret >> ck/n; false")
     run("wait", first)
