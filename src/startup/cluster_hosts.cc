@@ -46,8 +46,8 @@ Result<SetupHost> inspect_host(RemoteInstallation remote) {
   return host;
 }
 
-Status start_peer(const RemoteInstallation& remote) {
-  if (remote.start_service()) return success();
+Status start_peer(const RemoteInstallation& remote, const client::Voice& voice) {
+  if (remote.start_service(voice)) return success();
   const Result<std::string> started = remote.run("worker --detach");
   return started.ok() ? success() : Status(started.error());
 }
@@ -67,7 +67,7 @@ Status start_stopped_peers(const std::vector<SetupHost>& hosts, bool is_for_remo
                        " did not start with its last options. To change them, run 'gpl worker "
                        "--detach' there"};
     if (!resumed.ok() || !resumed.value().empty()) continue;
-    if (Status started = start_peer(remote); !started.ok()) return started;
+    if (Status started = start_peer(remote, voice); !started.ok()) return started;
   }
   return success();
 }

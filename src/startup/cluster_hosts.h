@@ -26,7 +26,7 @@ struct SetupHost {
 
 /// Finds out whether the host has a peer, running or not.
 Result<SetupHost> inspect_host(RemoteInstallation remote);
-Status start_peer(const RemoteInstallation& remote);
+Status start_peer(const RemoteInstallation& remote, const client::Voice& voice);
 Status start_stopped_peers(const std::vector<SetupHost>& hosts, bool is_for_removal,
                            const client::Voice& voice);
 

@@ -112,7 +112,7 @@ class ClusterSetup {
                                     options_.addition.binaries, voice_)
                        .value_or(first.remote);
     voice_.say("creating a cluster on " + first.remote.host_name);
-    if (Status started = start_peer(first.remote); !started.ok()) return started;
+    if (Status started = start_peer(first.remote, voice_); !started.ok()) return started;
     first.own_peer = inspect_host(first.remote).value_or(first).own_peer;
     first.has_peer = true;
     return success();

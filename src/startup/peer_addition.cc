@@ -42,7 +42,7 @@ struct PeerAddition {
     // A ticket would change the role of a machine that only needs to be started.
     if (before.value() == Presence::absent)
       if (Status enrolled = enrol(); !enrolled.ok()) return enrolled;
-    if (as_service && remote.start_service()) return wait_until_up();
+    if (as_service && remote.start_service(voice)) return wait_until_up();
     const Result<std::string> started =
         remote.run(role == MemberRole::admin ? "worker --join --detach" : "worker --detach");
     if (!started.ok()) return started.error();

@@ -110,6 +110,14 @@ Result<std::string> read_binary(const std::string& path) {
 
 }  // namespace
 
+bool RemoteInstallation::start_service(const client::Voice& voice) const {
+  const Result<std::string> output = run("__service start");
+  if (!output.ok()) return false;
+  for (const std::string_view line : split(output.value(), '\n'))
+    if (line.starts_with("gpl: warning: ")) voice.complain(attributed(std::string(line)));
+  return true;
+}
+
 std::string RemoteInstallation::attributed(const std::string& output) const {
   std::vector<std::string> lines;
   for (const std::string_view line : split(output, '\n')) {

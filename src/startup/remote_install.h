@@ -27,7 +27,7 @@ struct RemoteInstallation {
   std::string attributed(const std::string& output) const;
   bool supports_links() const;
   /// Starts the worker under the host's service manager. Returns false if that is not possible.
-  bool start_service() const { return run("__service start").ok(); }
+  bool start_service(const client::Voice& voice) const;
 };
 
 /// An empty version is that of a peer of gpl 0.1.0, which reports none.
