@@ -108,6 +108,9 @@ All have the label *peer*.
 *gpl_peer_info*{version, role}, *gpl_peer_up*
 	The first is always 1. The second is 1 if the peer is reachable.
 
+*gpl_peer_in_maintenance*
+	1 while the whole machine is reserved for maintenance. Its GPUs then count as closed.
+
 *gpl_peer_closed*, *gpl_peer_draining*
 	The first is 1 if the peer takes no new jobs, for any reason except a reservation. The
 	second is 1 if it is draining or drained.

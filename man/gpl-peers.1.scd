@@ -149,7 +149,13 @@ A drain's deadline and maintenance stop a job as its time limit would, with its 
 - Other jobs with *--checkpoint*, *--on-loss retry* or *--on-loss restart*, except sessions
   and jobs that read standard input.
 
-Any other attempt ends as timed out, with exit code 124, and *--retries* applies.
+Any other attempt ends as timed out, with exit code 124, and *--retries* applies. An attempt
+that exits after its *--signal* counts as stopped, whatever its exit code, and a stop that has
+started cannot be called off.
+
+A drain starts the stop at its deadline. Maintenance starts it early enough to end on time,
+except for a job whose time limit ends it first. On any machine, *max_grace* in *gpl.toml*
+limits how long a stop takes, and so how long a guest can keep the owner waiting (default: 1h).
 
 *gpl-status*(1) shows the time of the stop. A job that is not preemptible also gets a notice
 on its standard error. Maintenance is announced up to 24 hours ahead.

@@ -64,7 +64,7 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 
 *--mem*, *--mem-per-cpu*, *--mem-per-gpu*
 	The memory to reserve. Units are powers of 1024, and the default unit is MiB. 0
-	reserves nothing.
+	reserves nothing, unless *gpl-quota*(1) sets a default memory.
 
 *--gres*=gpu[:_MODEL_][:_N_], *--gpus*, *--gpus-per-node*, *--gpus-per-task*
 	The GPUs to reserve. _MODEL_ must occur in the GPU's name; *--gpu-model* overrides it.

@@ -227,7 +227,7 @@ last one.
 # SINFO
 
 *sinfo* lists the peers. An unreachable peer is down, and one that accepts no jobs is
-drained. Peers share a line only if their values are equal, as with *-e* in Slurm.
+drained. One in maintenance is *maint*. Peers share a line only if their values are equal, as with *-e* in Slurm.
 
 Filters
 	*-p*, *-n*, *-t*, *-d*, *-r*

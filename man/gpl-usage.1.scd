@@ -80,8 +80,8 @@ positions are estimates, because the order changes with usage.
 
 *--csv*
 	Print the columns user, gpu_hours, gpu_measured_hours, gpu_busy_hours and cpu_hours,
-	with four decimals. A name that does not start with a letter gets a leading apostrophe, so
-	that a spreadsheet reads it as text. Not with *--json*.
+	with four decimals. A name that a spreadsheet could take for a formula, a number, a date or a
+	truth value gets a leading apostrophe. Not with *--json*.
 
 *--json*
 	Print an object with *schema* and the list *people*. Each person has *name*,

@@ -97,9 +97,13 @@ Result<Instant> future_time_of(const ParsedOptions& options, const std::string& 
   if (text == "now") return now;
   if (const std::optional<Instant> at = parse_local_time(text, true)) {
     if (*at >= now) return *at;
-    return Error{Code::invalid, "--" + name + " " + in_quotes(text) + " is in the past"};
+    return Error{Code::invalid, "--" + name + " " + in_quotes(text) +
+                                    " is in the past. For another day, add the date"};
   }
-  if (const Result<Duration> later = parse_duration(text); later.ok()) return start + later.value();
+  // As a duration, the month 2027-03 would be 2027 days and 3 hours.
+  if (const Result<Duration> later = parse_duration(text);
+      later.ok() && text.find('-') == text.npos)
+    return start + later.value();
   return Error{Code::invalid,
                "invalid --" + name + " " + in_quotes(text) +
                    ": expected a duration such as 30m or 2d, a time such as '2027-03-01 14:00', "

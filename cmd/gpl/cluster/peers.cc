@@ -147,9 +147,10 @@ void say_remaining_jobs(const wire::JobList& list, const client::Voice& voice) {
   constexpr std::size_t max_jobs = 20;
   for (const wire::JobSummary& job :
        std::span(list.jobs).first(std::min(list.jobs.size(), max_jobs)))
-    voice.say(name_of_job(job.id) + " of " + client::format_user(job) + " is still there, " +
-              (job.started_at ? "after " + format_short(posix::wall_clock() - *job.started_at)
-                              : "starting") +
+    voice.say(name_of_job(job.id) + " of " + client::format_user(job) +
+              (job.started_at
+                   ? " has been running for " + format_short(posix::wall_clock() - *job.started_at)
+                   : " is starting") +
               ": " + client::shortened(job.name.empty() ? shell_words(job.command) : job.name, 60));
   if (list.jobs.size() > max_jobs) voice.say("'gpl status' lists the other jobs");
 }
@@ -182,8 +183,9 @@ int drain_peer(Call& call, const std::string& peer, const std::string& gpu) {
     if (list == nullptr || list->jobs.empty() || std::exchange(has_listed, true)) return;
     say_remaining_jobs(*list, call.voice);
     call.voice.say(deadline ? "preemptible jobs are stopped now, and all others at " +
-                                  client::local_time(*deadline, client::Shown::second)
-                            : "to stop them, repeat the command with --deadline DUR");
+                                  client::local_time(*deadline, client::Shown::second) +
+                                  ". Each then has its grace period, up to the worker's max_grace"
+                            : "--deadline DUR sets or changes the time at which they are stopped");
     notice.cancel();
     if (waits) call.voice.say(waiting);
   };

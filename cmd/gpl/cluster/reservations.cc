@@ -57,9 +57,13 @@ Status send_rule_change(Call& call, const wire::ChangeRules& change) {
 }
 
 std::string format_reservation(const wire::PeerSummary& peer, const AccessRule& rule) {
+  // A rule that was just set for an hour should not end in 59m.
+  const Instant now = posix::wall_clock();
+  AccessRule shown = rule;
+  if (shown.from > now) shown.from = shown.from + milliseconds(999);
+  if (shown.until) shown.until = *shown.until + milliseconds(999);
   return "reservation " + std::to_string(rule.number) + ": " + peer.view.name +
-         (rule.device.empty() ? "" : " " + rule.device) + " " +
-         format_rule(rule, posix::wall_clock());
+         (rule.device.empty() ? "" : " " + rule.device) + " " + format_rule(shown, now);
 }
 
 Status warn_of_unknown_people(Call& call, const AccessRule& rule) {
@@ -84,7 +88,8 @@ void say_effect(const AccessRule& rule, const wire::PeerSummary& peer, const cli
               " starts there only if it is --preemptible or its --time-limit ends first");
   if (peer.view.cpus_held == 0) return;
   voice.say(rule.is_maintenance()
-                ? "jobs that are still running there are stopped for it. See 'gpl status'"
+                ? "running jobs are stopped early enough for their grace periods to end by then. "
+                  "'gpl status' shows when"
                 : "jobs that already run there continue. To stop them, run: gpl peers drain " +
                       shell_words({peer.view.name}) + " --deadline DUR");
 }
@@ -110,16 +115,18 @@ int reserve_peer(Call& call, const std::string& gpu) {
   if (!rule.ok()) return complain_of(rule.error(), 1);
   const Result<wire::PeerSummary> before = fetch_peer(*call.session, call.options.rest[1]);
   if (!before.ok()) return complain_of_answer(before.error(), *call.session);
-  const std::string id = hex(before.value().id.value);
-  const Status changed = send_rule_change(call, {id, {}, rule.value()});
+  const std::string& name = call.options.rest[1];
+  const Status changed = send_rule_change(call, {name, {}, rule.value()});
   const Result<wire::PeerSummary> after =
-      changed.ok() ? fetch_peer(*call.session, id) : changed.error();
+      changed.ok() ? fetch_peer(*call.session, name) : changed.error();
   if (!after.ok()) return complain_of_answer(after.error(), *call.session);
   const AccessRules& earlier = *before.value().view.rules;
   const AccessRules& rules = *after.value().view.rules;
   for (const AccessRule& each : earlier)
     if (std::ranges::count(rules, each) == 0 && !each.has_ended(posix::wall_clock()))
-      call.voice.say("replaced " + format_reservation(after.value(), each));
+      call.voice.say(
+          "replaced " + format_reservation(after.value(), each) +
+          (each.is_maintenance() ? "" : ". To share a reservation, name everybody in --for"));
   for (const AccessRule& each : rules) {
     if (std::ranges::count(earlier, each) > 0) continue;
     call.voice.say("added " + format_reservation(after.value(), each));
@@ -146,8 +153,7 @@ int unreserve_peer(Call& call) {
              ". List them with 'gpl peers'");
     return 1;
   }
-  const Status changed =
-      send_rule_change(call, {hex(peer.value().id.value), {rules.front().number}, std::nullopt});
+  const Status changed = send_rule_change(call, {words[1], {rules.front().number}, std::nullopt});
   if (!changed.ok()) return complain_of_answer(changed.error(), *call.session);
   call.voice.say("removed " + format_reservation(peer.value(), rules.front()));
   return 0;

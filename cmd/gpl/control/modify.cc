@@ -103,7 +103,14 @@ Status check_new_gpus(client::Session& session, const wire::JobSummary& job,
   Requirement needs = job.description->requirement;
   needs.gpus = change.gpus->value_or(std::max(needs.gpus, 1));
   if (*change.gpu_memory_bytes) needs.gpu_memory_bytes = *change.gpu_memory_bytes;
-  const auto response = session.ask_for<wire::Explained>(wire::AskExplanation{std::nullopt, needs});
+  wire::AskExplanation request{std::nullopt, needs};
+  // Reservations depend on the person, and the peer knows only who is asking.
+  if (job.is_own) {
+    request.time_limit =
+        change.time_limit > Duration{} ? change.time_limit : job.description->spec.time_limit;
+    *request.is_preemptible = *job.description->preemptible;
+  }
+  const auto response = session.ask_for<wire::Explained>(request);
   if (!response.ok()) return response.error();
   const Explanation why =
       for_nodes(response.value().explanation, least_peers(job.description->shape));

@@ -172,13 +172,16 @@ int clear_home(Call& call) {
   bool has_cleared = false;
   for (const wire::DiskUsage& usage : *done.value().usage) {
     if (usage.homes->empty()) continue;
-    call.voice.say("emptied the home of " + usage.homes->front().person + " on " + usage.peer);
+    call.voice.say("emptied " +
+                   (usage.homes->size() == 1 ? "the home" : counted(usage.homes->size(), "home")) +
+                   " of " + usage.homes->front().person + " on " + usage.peer);
     has_cleared = true;
   }
   for (const std::string& problem : done.value().problems) call.voice.complain(problem);
   if (!has_cleared && done.value().problems.empty())
-    complain((person.empty() ? "you have" : in_quotes(person) + " has") +
-             " no home that a system worker has made. 'gpl data ls' lists them");
+    complain(person.empty()
+                 ? "no system worker has made a home for your jobs"
+                 : "found no home of " + in_quotes(person) + ". 'gpl data ls' lists the homes");
   return has_cleared && done.value().problems.empty() ? 0 : 1;
 }
 

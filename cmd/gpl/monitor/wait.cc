@@ -4,7 +4,9 @@
 #include "gpl/client/grid_status.h"
 #include "gpl/client/job_words.h"
 #include "gpl/client/left_behind.h"
+#include "gpl/client/peer_run.h"
 #include "gpl/client/submission.h"
+#include "gpl/core/gpu_idle.h"
 #include "gpl/views/json.h"
 
 namespace gpl::cmd {
@@ -57,6 +59,16 @@ std::string wait_fault(const ParsedOptions& options) {
   return limit.ok() ? "" : "--timeout: " + limit.error().message;
 }
 
+void say_who_stopped(Call& call, const client::EndedChoice& end) {
+  const auto* timed_out = std::get_if<TimedOut>(&*end.outcome);
+  const JobId job = end.job.job.id;
+  if (timed_out != nullptr && !timed_out->eviction.is_default())
+    call.voice.say(name_of_job(job) + " was stopped: " + format_timeout(*timed_out));
+  if (!std::holds_alternative<Cancelled>(*end.outcome)) return;
+  if (const std::string author = client::format_canceller(*call.session, job); !author.empty())
+    call.voice.say(name_of_job(job) + " was cancelled" + author);
+}
+
 int wait(Call& call) {
   const ParsedOptions& options = call.options;
   std::optional<Duration> at_most;
@@ -87,6 +99,7 @@ int wait(Call& call) {
     if (const Outcome& outcome = *ends.front().outcome;
         std::holds_alternative<Lost>(outcome) || std::holds_alternative<FailedToStart>(outcome))
       call.voice.say(name_of_job(failed.front().job.id) + ": " + client::outcome_words(outcome));
+  if (failed.size() == 1 && ends.size() == 1) say_who_stopped(call, ends.front());
   if (!failed.empty() && !failed.front().tasks)
     client::report_failed_values(*call.session, failed.front().job.id, call.voice);
   if (!failed.empty()) client::say_left_behind(*call.session, failed.front().job.id, call.voice);

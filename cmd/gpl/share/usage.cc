@@ -72,7 +72,9 @@ Result<Day> parse_day(const ParsedOptions& options, const std::string& name, Day
     const int day_of_month = date.tm_mday;
     const Day day = ::timegm(&date) / (ms_per_day / 1000);
     if (date.tm_mday == day_of_month && day >= 0) return day;
-  } else if (const Result<Duration> age = parse_duration(text); age.ok()) {
+  } else if (const Result<Duration> age = parse_duration(text);
+             age.ok() && text.find('-') == text.npos) {
+    // As an age, the month 2027-03 would be 2027 days and 3 hours.
     return std::max<Day>(posix::wall_clock().since_epoch_ms - age.value().count_ms, 0) / ms_per_day;
   }
   return Error{Code::invalid, "invalid --" + name + " " + in_quotes(text) +
@@ -105,15 +107,23 @@ std::string usage_fault(const ParsedOptions& options) {
   return period.ok() ? "" : period.error().message;
 }
 
+/// Whether a spreadsheet may take the name for a formula, a number, a date or a truth value.
+bool may_not_stay_text(std::string name) {
+  constexpr std::string_view months =
+      " january february march april may june july august september october november december";
+  for (char& c : name) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  const std::string word(name.begin(), std::ranges::find_if(name, [](unsigned char c) {
+                           return c <= 127 && std::isalpha(c) == 0;
+                         }));
+  return word.empty() || name == "true" || name == "false" ||
+         (word.size() >= 3 && word != name && months.find(" " + word) != std::string_view::npos);
+}
+
 std::string format_usage_csv(const std::vector<wire::PersonUsage>& people) {
   std::string text = "user,gpu_hours,gpu_measured_hours,gpu_busy_hours,cpu_hours\n";
   for (const wire::PersonUsage& each : people) {
-    // A spreadsheet may take any other name for a formula, a number or a date.
     const std::string name = printable(each.person);
-    const bool is_word = name.empty() ||
-                         std::isalpha(static_cast<unsigned char>(name.front())) != 0 ||
-                         static_cast<unsigned char>(name.front()) > 127;
-    text += client::csv_cell(name, !is_word);
+    text += client::csv_cell(name, may_not_stay_text(name));
     for (const std::uint64_t ms :
          {each.gpu_ms, each.gpu_time->measured_ms, each.gpu_time->busy_ms, each.cpu_ms})
       text += "," + format_usage_hours(ms, 10'000);

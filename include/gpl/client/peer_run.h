@@ -61,4 +61,7 @@ Result<RunReport> attach_to(Session& session, JobId job, const Attachment& attac
 Results settle_files(Session& session, const RunReport& report, const Attachment& attachment,
                      const std::vector<std::string>* staged, const Voice& voice);
 
+/// Returns " by NAME" if somebody other than its owner has cancelled the job.
+std::string format_canceller(Session& session, JobId job);
+
 }  // namespace gpl::client

@@ -5,7 +5,9 @@
 #include <utility>
 
 #include "gpl/core/device_visibility.h"
+#include "gpl/core/maintenance.h"
 #include "gpl/core/text.h"
+#include "gpl/posix/clock.h"
 #include "gpl/wire/status_fields.h"
 
 namespace gpl::client {
@@ -45,7 +47,9 @@ GpuStatus::State classify_gpu(const wire::PeerSummary& peer, const GpuStatus& gp
   if (!gpu.device.usable) return State::unusable;
   if (!gpu.holders.empty()) return State::held;
   if (*gpu.device.drained) return State::drained;
-  if (!peer.view.closed.empty()) return State::closed;
+  if (!peer.view.closed.empty() ||
+      is_in_maintenance(*peer.view.rules, gpu.device.id, posix::wall_clock()))
+    return State::closed;
   return is_busy(gpu.device) ? State::busy : State::free;
 }
 

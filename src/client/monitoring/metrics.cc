@@ -5,8 +5,10 @@
 
 #include "client/monitoring/metric_writer.h"
 #include "gpl/client/gpu_status.h"
+#include "gpl/core/maintenance.h"
 #include "gpl/core/members.h"
 #include "gpl/core/text.h"
+#include "gpl/posix/clock.h"
 #include "gpl/wire/status_fields.h"
 
 namespace gpl::client {
@@ -51,10 +53,12 @@ void add_cluster_metrics(const wire::ClusterStatus& status, const PeerLabels& na
             with_label(with_label(labels, "version", *peer.version), "role", peer.part), 1);
     out.add({"peer_up", "Whether the peer is reachable."}, labels,
             state != wire::PeerState::unreachable && state != wire::PeerState::given_up);
-    out.add({"peer_closed", "Whether the peer takes no new jobs, for any reason."}, labels,
+    out.add({"peer_closed", "Whether the peer takes no new jobs, apart from reservations."}, labels,
             !peer.view.closed.empty());
     out.add({"peer_draining", "Whether the peer is draining or drained."}, labels,
             peer.view.closed == draining_word);
+    out.add({"peer_in_maintenance", "Whether the whole machine is reserved for maintenance now."},
+            labels, is_in_maintenance(*peer.view.rules, "", posix::wall_clock()));
     out.add({"peer_awaits_gpus", "Whether the peer is waiting for its driver to list GPUs."},
             labels, *peer.view.awaits_gpus);
     out.add({"peer_cpus", "CPUs that the peer offers."}, labels, peer.cpus_lent);

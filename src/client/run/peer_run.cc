@@ -37,14 +37,6 @@ namespace {
 
 constexpr int most_connections = 5;
 
-/// Returns " by NAME" if somebody other than its owner has cancelled the job.
-std::string format_canceller(Session& session, JobId job) {
-  const auto list = session.ask_for<wire::JobList>(ask_about(job));
-  return list.ok() && !list.value().jobs.empty()
-             ? format_author(list.value().jobs.front().oversight->get(), "cancel")
-             : "";
-}
-
 void say_outcome(Session& session, const RunReport& report, const JobSpec& spec,
                  const Voice& voice) {
   const std::string job = name_of_job(report.job);
@@ -571,6 +563,13 @@ int Attendance::exit_status() const {
 }
 
 }  // namespace
+
+std::string format_canceller(Session& session, JobId job) {
+  const auto list = session.ask_for<wire::JobList>(ask_about(job));
+  return list.ok() && !list.value().jobs.empty()
+             ? format_author(list.value().jobs.front().oversight->get(), "cancel")
+             : "";
+}
 
 Result<RunReport> run_on_peer(Session& session, Submission& submission,
                               const Attachment& attachment, const Voice& voice) {

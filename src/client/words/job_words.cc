@@ -98,7 +98,8 @@ std::string headline(const wire::JobSummary& job, Instant now) {
   const JobAction* cancel = find_action(job.oversight->get(), "cancel");
   if (job.outcome)
     return line + outcome_words(*job.outcome) +
-           (std::holds_alternative<Cancelled>(*job.outcome) && cancel != nullptr
+           (std::holds_alternative<Cancelled>(*job.outcome) && cancel != nullptr &&
+                    cancel->detail.empty()
                 ? ", at the request of " + printable(cancel->by)
                 : "") +
            (job.description && !job.why.empty() ? ", " + printable(job.why) : "") + "\n";

@@ -125,8 +125,8 @@ std::string peer_note(const wire::PeerSummary& peer, Instant now, bool with_rule
           "deadline in " + format_short(deadline.at - now) + ", set by " + deadline.by);
   AccessRules rules = with_rules ? *peer.view.rules : AccessRules();
   // Those that override others come first.
-  std::ranges::stable_sort(rules, {}, [](const AccessRule& rule) {
-    return std::tuple(!rule.is_maintenance(), !rule.until, rule.from);
+  std::ranges::stable_sort(rules, {}, [&](const AccessRule& rule) {
+    return std::tuple(!rule.is_maintenance(), std::max(rule.from, now), !rule.until);
   });
   for (const AccessRule& rule : std::span(rules).first(std::min(rules.size(), max_rules)))
     add(rule.device, format_rule(rule, now));

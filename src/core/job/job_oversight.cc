@@ -35,7 +35,8 @@ const JobAction* find_action(const JobOversight* oversight, std::string_view act
 
 std::string format_author(const JobOversight* oversight, std::string_view action) {
   const JobAction* found = find_action(oversight, action);
-  return found != nullptr ? " by " + printable(found->by) : "";
+  // Somebody else may have cancelled the tasks that the detail does not name.
+  return found != nullptr && found->detail.empty() ? " by " + printable(found->by) : "";
 }
 
 std::string format_hold(JobId job, const JobOversight* oversight) {

@@ -20,7 +20,7 @@ Claimant claimant_of(const JobDescription& job, std::string_view person) {
   if (claimant.yields) return claimant;
   if (!job.spec.time_limit) return {std::move(claimant.person)};
   const Duration lead = *job.spec.stop ? (*job.spec.stop)->lead : Duration{};
-  claimant.span->count_ms += std::max(*job.spec.time_limit, lead).count_ms - lead.count_ms;
+  claimant.span->count_ms += job.spec.time_limit->count_ms - lead.count_ms;
   return claimant;
 }
 
@@ -56,14 +56,20 @@ std::optional<Reason> check_access(const Requirement& requirement, const PeerVie
       claimant != nullptr ? find_barring_rule(*peer.rules, device, *claimant, now) : nullptr;
   if (rule == nullptr) return std::nullopt;
   const std::string place = device.empty() ? "it" : device;
-  const std::string text = format_rule(*rule, now);
+  // A loan admits the job now, but ends before the job would.
+  const bool is_borrowed =
+      rule->from <= now &&
+      !find_barring_rule(*peer.rules, device, {claimant->person, milliseconds(1), claimant->yields},
+                         now);
+  const std::string text =
+      format_rule(*rule, now) + (is_borrowed ? ", after the current loan" : "");
   Reason reason{.code = ReasonCode::reserved,
                 .text = device.empty() ? text : device + ": " + text,
                 .subject = device.empty() ? "peer" : device,
                 .passes = admits_later(*peer.rules, device, *claimant, now)};
   std::vector<std::string> ways;
   if (!claimant->yields) {
-    if (rule->from > now) ways.emplace_back("has a --time-limit that ends first");
+    if (rule->from > now || is_borrowed) ways.emplace_back("has a --time-limit that ends first");
     if (rule->from > now || !rule->is_maintenance()) ways.emplace_back("is --preemptible");
   }
   const std::string way = "the job " + joined(ways, ", or ");

@@ -16,9 +16,16 @@ std::optional<Eviction> find_maintenance(const ClusterState& state, const Placed
         uses_place(placed.allocation, rule.device) && (first == nullptr || rule.from < first->from))
       first = &rule;
   if (first == nullptr) return std::nullopt;
-  const Duration stop_time = stop_time_of(*state.find_job(placed.job)->description);
-  return Eviction{EvictionCause::maintenance, first->from + milliseconds(-stop_time.count_ms),
-                  first->by};
+  const JobDescription& job = *state.find_job(placed.job)->description;
+  const Instant stop_at = first->from + milliseconds(-stop_time_of(job).count_ms);
+  // A job whose time limit ends it in time keeps its own outcome. It gets its warning signal
+  // anyway.
+  const Duration lead = *job.spec.stop ? (*job.spec.stop)->lead : Duration{};
+  const Instant started_at = placed.begun ? placed.begun->at : now;
+  if (job.spec.time_limit && now <= first->from &&
+      started_at + *job.spec.time_limit <= stop_at + lead)
+    return std::nullopt;
+  return Eviction{EvictionCause::maintenance, stop_at, first->by};
 }
 
 }  // namespace
@@ -71,13 +78,8 @@ std::optional<Eviction> find_coming_eviction(const ClusterState& state, const Pl
   std::optional<Eviction> drain =
       find_drain(state.find_peer(placed.peer)->offer, job, placed.allocation, now);
   std::optional<Eviction> maintenance = find_maintenance(state, placed, now);
-  if (!maintenance || *maintenance->at > now + max_notice ||
-      (drain && drain->at && drain->at < maintenance->at))
-    return drain;
-  // At the time limit, the lead of the warning signal has already passed.
-  const Duration lead = *job.spec.stop ? (*job.spec.stop)->lead : Duration{};
-  const Instant started_at = placed.begun ? placed.begun->at : now;
-  return job.spec.time_limit && started_at + *job.spec.time_limit <= *maintenance->at + lead
+  return !maintenance || *maintenance->at > now + max_notice ||
+                 (drain && drain->at && drain->at < maintenance->at)
              ? drain
              : maintenance;
 }

@@ -113,6 +113,14 @@ PassAtWork::Look PassAtWork::place_from(const JobRecord& job, Remaining& remaini
                ? Look::stuck
                : Look::refused;
   if (remaining.batch == 0) remaining.batch = batch_of(job, wish);
+  if (const AccessRules& rules = search_.rooms()[*room].rules();
+      remaining.batch > 1 && !rules.empty()) {
+    // The tasks of a batch run one after another, and the last one must also end in time.
+    Claimant claimant = claimant_of(job);
+    if (claimant.span) claimant.span->count_ms *= static_cast<std::int64_t>(remaining.batch);
+    if (access_to(rules, *wish.seen[*room].allocation, claimant, now_) == Access::barred)
+      remaining.batch = 1;
+  }
   assign(job, remaining.take_batch(), *room, *wish.seen[*room].allocation);
   return Look::placed;
 }

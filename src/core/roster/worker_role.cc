@@ -16,7 +16,9 @@ std::optional<AttemptId> reported_assignment(const Command& command) {
   if (const auto* ready = std::get_if<command::SetReadiness>(&command))
     return ready->attempt.attempt;
   if (const auto* stop = std::get_if<command::Preempt>(&command)) return stop->placing.attempt;
-  if (const auto* evict = std::get_if<command::Evict>(&command)) return evict->placing.attempt;
+  if (const auto* evict = std::get_if<command::Evict>(&command);
+      evict != nullptr && evict->cause == EvictionCause::drain)
+    return evict->placing.attempt;
   if (const auto* idle = std::get_if<command::SetGpuIdleness>(&command))
     return idle->placing.attempt;
   if (const auto* release = std::get_if<command::FreeResources>(&command))

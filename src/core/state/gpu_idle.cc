@@ -43,8 +43,8 @@ std::string format_idleness(const ClusterState& state, const PlacedTasks& placed
 
 std::string format_timeout(const TimedOut& outcome) {
   if (outcome.is_time_limit()) return "time limit reached";
-  if (*outcome.eviction == EvictionCause::drain) return "deadline of its machine's drain reached";
-  if (*outcome.eviction == EvictionCause::maintenance) return "its machine's maintenance started";
+  if (*outcome.eviction == EvictionCause::drain) return "its machine was drained";
+  if (*outcome.eviction == EvictionCause::maintenance) return "its machine was due for maintenance";
   return "GPU idle limit of " + format_duration(*outcome.gpu_idle_limit) +
          " reached while another job waited";
 }

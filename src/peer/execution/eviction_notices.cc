@@ -22,18 +22,23 @@ void EvictionNotices::check() {
     const PlacedTasks& placed = *state->find_placed(id);
     const JobDescription& job = *state->find_job(placed.job)->description;
     const std::optional<Eviction> eviction = find_coming_eviction(*state, placed, now);
-    // A preemptible job expects to be stopped.
-    if (!placed.begun || !eviction || (*job.preemptible && eviction->at)) continue;
+    if (!placed.begun) continue;
     const Fence attempt = placed.attempt_at(placed.begun->task);
+    if (!eviction && can_evict(placed) && before.contains(attempt) && before.at(attempt).at)
+      keeper_.send(wire::to_keeper::Warn{
+          attempt, name_of_job(placed.job) + ": the stop has been called off"});
+    // A preemptible job expects to be stopped.
+    if (!eviction || (*job.preemptible && eviction->at)) continue;
     announced_[attempt] = *eviction;
     if (before.contains(attempt) && before.at(attempt) == *eviction) continue;
     const bool restarts = is_service(job) || restarts_after_eviction(job);
     keeper_.send(wire::to_keeper::Warn{
         attempt, name_of_job(placed.job) + ": " +
                      printable(format_eviction(*eviction, local_.identity.name, now)) +
-                     (!eviction->at ? ""
-                      : restarts    ? ". It is then queued again"
-                                    : ". It then ends as timed out")});
+                     (!eviction->at     ? ""
+                      : restarts        ? ". It is then queued again"
+                      : job.retries > 0 ? ". That counts as a failed attempt"
+                                        : ". It then ends as timed out")});
   }
 }
 

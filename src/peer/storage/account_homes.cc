@@ -1,6 +1,7 @@
 #include "peer/storage/account_homes.h"
 
 #include <algorithm>
+#include <cstdio>
 #include <map>
 #include <utility>
 
@@ -9,6 +10,7 @@
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/random.h"
 #include "gpl/probe/machine.h"
 #include "peer/storage/disk_usage.h"
 
@@ -25,8 +27,14 @@ std::string name_without_jobs(const Submitter& owner, PeerId self) {
 /// The directory itself may be mounted for the account.
 Status remove_contents(const std::string& path) {
   const Result<posix::Fd> directory = posix::open_folder(path);
-  const auto names = directory.ok() ? posix::names_in(directory.value().get()) : directory.error();
+  auto names = directory.ok() ? posix::names_in(directory.value().get()) : directory.error();
   if (!names.ok()) return names.error();
+  // The freed space lets the owner's next job start, which must not write into these entries.
+  for (std::string& name : names.value())
+    if (std::string aside = ".gpl-removed-" + hex(posix::some_number());
+        ::renameat(directory.value().get(), name.c_str(), directory.value().get(), aside.c_str()) ==
+        0)
+      name = std::move(aside);
   Status result = success();
   for (const std::string& name : names.value())
     if (Status removed = posix::remove_tree_at(directory.value().get(), name); !removed.ok())

@@ -39,6 +39,14 @@ bool set_service_owners(ClientSession& session, const OpenQuestion& question,
   if (service == nullptr || !*service->options) return true;
   service->peak_replicas = 0;
   for (const JobRecord* old : active_versions(state, job.spec.name)) {
+    if (const JobOversight* oversight = old->oversight->get();
+        oversight != nullptr && !session.has_every_right() &&
+        (oversight->is_hold_locked || oversight->ceilings != JobChange())) {
+      session.refuse(question,
+                     Error{Code::denied, "an administrator has locked " + name_of_job(old->id) +
+                                             ", so only an administrator can update it"});
+      return false;
+    }
     if (std::ranges::count(job.after, old->id, &Dependency::job) == 0) continue;
     session.refuse(
         question,

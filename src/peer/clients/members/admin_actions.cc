@@ -30,7 +30,7 @@ std::optional<AuditEvent> event_for(const SessionContext& context, ClientSession
     if (!change.device->empty()) event->subject += " " + change.device->substr(0, max_device_bytes);
     return event;
   };
-  const auto on_job = [&](const char* action, JobId id) -> Event {
+  const auto on_job = [&](const char* action, JobId id, const std::string& detail = "") -> Event {
     const JobRecord* job = context.replicated.known_job(id);
     if (job == nullptr || session.owns(*job)) return std::nullopt;
     return AuditEvent{AuditEvent::Kind::job,
@@ -39,7 +39,7 @@ std::optional<AuditEvent> event_for(const SessionContext& context, ClientSession
                       {},
                       "",
                       action,
-                      name_of_job(id) + " of " + format_person(person_of(*job))};
+                      name_of_job(id) + " of " + format_person(person_of(*job)) + detail};
   };
   // These requests have no command of their own that could name the author.
   const auto inside_job = [&](const char* action, JobId id) {
@@ -56,7 +56,11 @@ std::optional<AuditEvent> event_for(const SessionContext& context, ClientSession
             return event;
           },
           [&](const wire::ChangeRules& change) {
-            if (!change.added) return on_cluster("unreserve", change.peer);
+            if (!change.added)
+              return on_cluster("unreserve",
+                                change.peer + (change.removed.size() == 1
+                                                   ? " " + std::to_string(change.removed.front())
+                                                   : ""));
             if (!validate(*change.added).ok()) return Event();
             return on_cluster("reserve", change.peer + (change.added->device.empty() ? "" : " ") +
                                              change.added->device + ": " +
@@ -97,9 +101,13 @@ std::optional<AuditEvent> event_for(const SessionContext& context, ClientSession
           },
           [&](const wire::CancelJob& cancel) { return on_job("cancel", cancel.job); },
           [&](const wire::RequeueJob& requeue) { return on_job("requeue", requeue.job); },
-          [&](const wire::HoldJob& hold) { return on_job("hold", hold.job); },
+          [&](const wire::HoldJob& hold) {
+            return on_job("hold", hold.job, *hold.locks ? ", locked" : "");
+          },
           [&](const wire::ReleaseJob& release) { return on_job("release", release.job); },
-          [&](const wire::ModifyJob& modify) { return on_job("modify", modify.job); },
+          [&](const wire::ModifyJob& modify) {
+            return on_job("modify", modify.job, *modify.locks ? ", locked" : "");
+          },
           [&](const wire::ForgetJob& forget) { return inside_job("forget", forget.job); },
           [&](const wire::SignalTask& signal) { return inside_job("signal", signal.job); },
           [&](const wire::ExecInTask& exec) { return inside_job("exec", exec.job); },

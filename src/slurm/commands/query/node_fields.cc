@@ -4,7 +4,9 @@
 #include <set>
 #include <tuple>
 
+#include "gpl/core/maintenance.h"
 #include "gpl/core/text.h"
+#include "gpl/posix/clock.h"
 #include "gpl/slurm/syntax/host_list.h"
 #include "gpl/wire/status_fields.h"
 #include "slurm/commands/query/invocation.h"
@@ -165,6 +167,8 @@ NodeState node_state(const wire::PeerSummary& node) {
   if (!node.view.closed.empty())
     return is_idle ? NodeState{"drained", "drain", "IDLE+DRAIN"}
                    : NodeState{"draining", "drng", is_full ? "ALLOCATED+DRAIN" : "MIXED+DRAIN"};
+  if (is_in_maintenance(*node.view.rules, "", posix::wall_clock()))
+    return {"maint", "maint", "IDLE+MAINTENANCE"};
   if (is_idle) return {"idle", "idle", "IDLE"};
   if (!is_full) return {"mixed", "mix", "MIXED"};
   return {"allocated", "alloc", "ALLOCATED"};
