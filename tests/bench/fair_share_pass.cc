@@ -19,6 +19,8 @@ struct Workload {
   const char* name;
   std::uint64_t people;
   bool has_caps = false;  ///< 4 GPUs each, and every tenth job is preemptible
+  /// One rule on each machine, for half of the people: none, the machine, or one of its cards.
+  const char* reserved_device = nullptr;
 };
 
 class PassBench {
@@ -62,6 +64,11 @@ class PassBench {
       card.usable = true;
     }
     apply(command::PeerUp{peer, "life", "", offer, now_});
+    if (workload_.reserved_device == nullptr) return;
+    AccessRule rule{0, workload_.reserved_device, {}, now_};
+    for (std::uint64_t person = peer.value % 2; person < workload_.people; person += 2)
+      rule.people.push_back("person" + std::to_string(person));
+    apply(command::ChangeRules{peer, {}, rule, now_});
   }
 
   void submit() {
@@ -113,6 +120,8 @@ class PassBench {
 int main() {
   using gpl::Workload;
   for (const Workload& workload :
-       {Workload{"100 people", 100}, Workload{"100 people, caps and preemption", 100, true}})
+       {Workload{"100 people", 100}, Workload{"100 people, caps and preemption", 100, true},
+        Workload{"100 people, 100 machine rules", 100, false, ""},
+        Workload{"100 people, 100 card rules", 100, false, "cuda:0"}})
     gpl::PassBench(workload).run();
 }

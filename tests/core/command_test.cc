@@ -60,7 +60,9 @@ TEST_CASE("every command keeps its number in the log") {
                                           "free resources",
                                           "add gpu time",
                                           "repeat submit",
-                                          "recall calls"};
+                                          "recall calls",
+                                          "change rules",
+                                          "evict"};
   REQUIRE(all.size() == names.size());
   for (std::size_t number = 0; number < all.size(); ++number)
     CHECK(name_of(all[number]) == names[number]);

@@ -499,7 +499,8 @@ TEST_CASE("the names of reasons stay as they are: programs go by them") {
                                                "platform",
                                                "container_runtime",
                                                "failing",
-                                               "same_path"};
+                                               "same_path",
+                                               "reserved"};
   REQUIRE(names.size() == enumerator_count<ReasonCode>);
   for (std::size_t i = 0; i < names.size(); ++i)
     CHECK(name_of(static_cast<ReasonCode>(i)) == names[i]);

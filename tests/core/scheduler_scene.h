@@ -98,6 +98,7 @@ struct Scene {
     Scheduler::Pass pass = scheduler.pass(state, now(), checks);
     for (const command::ReplaceReplicas& replace : pass.replacements) apply(replace);
     for (const command::Preempt& preempt : pass.preemptions) apply(preempt);
+    for (const command::Evict& evict : pass.evictions) apply(evict);
     for (const command::Place& place : pass.places) apply(place);
     for (const command::PlaceGang& gang : pass.gangs) apply(gang);
     return pass;

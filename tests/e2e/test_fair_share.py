@@ -77,13 +77,15 @@ def test_everybody_reads_quotas_and_only_administrators_set_them(node):
         denied = person("quota", "ana", "--share", "9")
         assert denied.returncode == 1 and b"permission denied" in denied.stderr
         assert json.loads(person("quota", "--json").stdout)["people"] == [
-            {"name": "ana", "share": 3, "caps": {"gpus": None, "cpus": None, "memory_bytes": 2 << 30}}]
+            {"name": "ana", "share": 3, "caps": {"gpus": None, "cpus": None, "memory_bytes": 2 << 30},
+             "default_time_ms": None, "max_time_ms": None, "default_memory_bytes": None}]
     assert node("quota", "ana", "--reset").returncode == 0
     assert usage(node) == {}
 
 
 @pytest.mark.parametrize("words", ["ana --share 0", "ana --share none", "ana --gpus -1", "ana --cpus 1000001", "a@b",
-                                   "ana --memory 16", "--gpus 1", "ana --default", "ana bob"])
+                                   "ana --memory 16", "--gpus 1", "ana --default", "ana bob",
+                                   "ana --max-time 5", "ana --default-time 0s", "ana --default-memory 0"])
 def test_an_invalid_quota_is_a_usage_error(run, words):
     assert run("quota", *words.split()).returncode == 2
 

@@ -61,6 +61,8 @@ def test_the_metrics_describe_the_cluster_are_documented_and_pass_promtool(lab1)
         'gpl_jobs{state="queued"}': 1,
         'gpl_jobs{state="blocked"}': 1,
         'gpl_queue_tasks': 5,
+        'gpl_peer_closed{peer="lab2"}': 0,
+        'gpl_peer_draining{peer="lab2"}': 0,
         'gpl_jobs_ended_total{source="lab1",outcome="succeeded"}': 1,
         'gpl_jobs_ended_total{source="lab1",outcome="failed"}': 1,
         'gpl_queue_wait_seconds_count{source="lab1"}': 4,
@@ -69,6 +71,7 @@ def test_the_metrics_describe_the_cluster_are_documented_and_pass_promtool(lab1)
         'gpl_raft_term{peer="lab2"}': found['gpl_raft_term{peer="lab1"}'],
     }
     assert {series: found.get(series) for series in expected} == expected
+    assert 0 < found['gpl_peer_disk_usable_bytes{peer="lab2"}'] < found['gpl_peer_disk_bytes{peer="lab2"}']
 
     text = scrape(lab1) + "\n"
     subprocess.run(["promtool", "check", "metrics"], input=text, text=True, check=True)

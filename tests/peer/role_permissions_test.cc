@@ -130,6 +130,8 @@ std::vector<PermissionRow> permission_table(const JobRecord& record, const Fence
       {AskAuditTrail{}, "A"},
       {SetQuota{}, "A"},
       {SetHistoryLimits{}, "A"},
+      {ChangeRules{}, "A"},
+      {ClearHome{}, "AUP"},
       {AskUsage{}, "AUXOP"},
       {AskPools{}, "AUXOP"},
       {AskStatistics{}, "AUXOP"},

@@ -134,7 +134,8 @@ gpl::PlacementRule rule_of(Scheduler& scheduler, std::size_t max_checks) {
                       std::move(pass.gangs),
                       std::move(pass.replacements),
                       std::move(pass.preemptions),
-                      std::move(pass.ahead)};
+                      std::move(pass.ahead),
+                      std::move(pass.evictions)};
   };
 }
 

@@ -27,6 +27,7 @@ std::vector<Scenario> election_scenarios();
 std::vector<Scenario> membership_scenarios();
 std::vector<Scenario> storage_scenarios();
 std::vector<Scenario> fair_share_scenarios();
+std::vector<Scenario> reservation_scenarios();
 std::vector<Scenario> batch_scenarios();
 std::vector<Scenario> gpu_scenarios();
 std::vector<Scenario> call_scenarios();

@@ -166,6 +166,8 @@ inline std::vector<Command> sample_commands() {
       command::AddGpuTime{peer, {{JobId{12}, {2000, 500}}}, at},
       command::RepeatSubmit{{3, 4}, "h", 7, "t", at},
       command::RecallCalls{{fence.placing()}, at},
+      command::ChangeRules{peer, {1}, AccessRule{2, "cuda:0", {"ana"}, at, at, "paper", "bob"}, at},
+      command::Evict{fence.placing(), EvictionCause::maintenance, "bob", at},
   };
 }
 
