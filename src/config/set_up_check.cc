@@ -140,8 +140,9 @@ Finding judge_disk(const std::string& path, std::uint64_t free_bytes, std::uint6
   if (free_bytes < least_free_bytes)
     return {Level::fail, "disk",
             room +
-                ". New jobs are refused when the disk is full. Free some space: 'gpl data' shows "
-                "what gpl stores and how to delete it, including the homes of job accounts"};
+                ". New jobs are refused when the disk is full. Free some space: 'gpl forget all' "
+                "deletes the output files of ended jobs, and with --everything also their logs and "
+                "input files. 'gpl data' shows the rest, such as the homes of job accounts"};
   // Of a large disk a twentieth may be plenty, but it is filling.
   if (free_bytes < total_bytes / 20)
     return {Level::warn, "disk", room + ", less than 5%. Free some space before the disk is full"};
