@@ -131,7 +131,7 @@ std::vector<PermissionRow> permission_table(const JobRecord& record, const Fence
       {SetQuota{}, "A"},
       {SetHistoryLimits{}, "A"},
       {ChangeRules{}, "A"},
-      {ClearHome{}, "AUP"},
+      {ClearHome{}, "AUXP"},
       {AskUsage{}, "AUXOP"},
       {AskPools{}, "AUXOP"},
       {AskStatistics{}, "AUXOP"},
