@@ -137,7 +137,7 @@ def test_fish_takes_the_script(gpl):
     ("gpl ", COMMANDS),
     ("gpl run --st", {"--stdin", "--stage", "--start-timeout"}),
     ("gpl worker --sys", set()),
-    ("gpl peers ", {"add", "drain", "resume", "forget", "recover"}),
+    ("gpl peers ", {"add", "drain", "resume", "reserve", "unreserve", "forget", "recover"}),
     ("gpl run --stage no", {"notes.txt"}),
     ("gpl get last --into ", {"folder/"}),
     ("gpl completion ", {"bash", "zsh", "fish"}),
