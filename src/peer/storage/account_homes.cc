@@ -74,7 +74,7 @@ void AccountHomes::find(const Done& done, std::function<void(std::vector<Home>)>
   pool_.ask(ticket_, list, name, Pool::Length::lengthy);
 }
 
-void AccountHomes::measure(Instant deadline, Done done) {
+void AccountHomes::measure(Instant deadline, const Done& done) {
   find(done, [this, deadline, done](std::vector<Home> homes) {
     const auto work = [homes = std::move(homes), deadline, interrupted = interrupted_] {
       wire::DiskUsage all;
@@ -102,7 +102,7 @@ const JobRecord* AccountHomes::find_user(const Home& home) const {
   return nullptr;
 }
 
-void AccountHomes::clear(const wire::ClearHome& request, Done done) {
+void AccountHomes::clear(const wire::ClearHome& request, const Done& done) {
   find(done, [this, request, done](std::vector<Home> homes) {
     const std::string& peer = local_.identity.name;
     if (replicated_.known_state() == nullptr)

@@ -28,9 +28,9 @@ class AccountHomes {
   AccountHomes& operator=(const AccountHomes&) = delete;
 
   /// `deadline` is a time of posix::awake_clock.
-  void measure(Instant deadline, Done done);
+  void measure(Instant deadline, const Done& done);
   /// Leaves a home alone while a job of its account is assigned to this machine.
-  void clear(const wire::ClearHome& request, Done done);
+  void clear(const wire::ClearHome& request, const Done& done);
 
  private:
   struct Home {
