@@ -124,7 +124,7 @@ def test_another_user_cannot_empty_a_home(system, login, person):
     job(system, "bob", "true")
     assert "only an administrator" in refusal(system, f"gpl data rm-home {person}", "bob")
     system.output("gpl data rm-home", "bob")
-    assert "has no home" in refusal(system, "gpl data rm-home stranger")
+    assert "found no home of" in refusal(system, "gpl data rm-home stranger")
     assert job(system, login, "ls -A ~") == "kept"
 
 
