@@ -392,7 +392,8 @@ TEST_CASE("another peer is drained and resumed by its name or its id, and does i
   const auto client = scene.connect();
   const std::uint32_t drain = client->ask(wire::DrainPeer{"lab2", true});
   const auto [number, asked] = scene.asked<wire::DrainPeer>(lab2);
-  CHECK(asked == wire::DrainPeer{"", true});
+  CHECK(asked.by->find('@') != std::string::npos);
+  CHECK(asked == wire::DrainPeer{"", true, {}, {}, {}, asked.by});
   scene.at(lab2).say(number, wire::Done{});
   client->await<wire::Done>(drain);
   client->ask(wire::ResumePeer{"000000000000000c"});
