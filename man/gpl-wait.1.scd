@@ -11,7 +11,8 @@ gpl-wait - wait for jobs and exit with their exit code
 # DESCRIPTION
 
 *gpl wait* returns when all the given jobs have ended. It keeps waiting across a restart
-of the peer.
+of the peer. If another user cancelled a job, or if a drain or maintenance stopped it, a line
+on standard error names the author or the cause.
 
 _JOB_ is a job number, a list such as *1-3,8*, a job name, *last*, or *all* for your jobs
 that have not ended. See JOBS in *gpl*(1). It is not an error if *all* selects no jobs.

@@ -566,9 +566,9 @@ int Attendance::exit_status() const {
 
 std::string format_canceller(Session& session, JobId job) {
   const auto list = session.ask_for<wire::JobList>(ask_about(job));
-  return list.ok() && !list.value().jobs.empty()
-             ? format_author(list.value().jobs.front().oversight->get(), "cancel")
-             : "";
+  if (!list.ok()) return " (cannot look up by whom: " + list.error().message + ")";
+  if (list.value().jobs.empty()) return "";
+  return format_author(list.value().jobs.front().oversight->get(), "cancel");
 }
 
 Result<RunReport> run_on_peer(Session& session, Submission& submission,
