@@ -1,4 +1,4 @@
-// Formats a comparison as text, CSV and JSON.
+// Formats a comparison as CSV and JSON.
 #include <array>
 #include <cmath>
 #include <cstdio>
@@ -70,24 +70,6 @@ std::string format_cell(const ComparisonColumn& column, std::size_t run) {
     return cell;
   std::array<char, 32> rounded = {};
   return std::snprintf(rounded.data(), rounded.size(), "%.6g", *number) > 0 ? rounded.data() : cell;
-}
-
-std::string comparison_text(const Comparison& comparison) {
-  constexpr std::size_t max_cell_width = 60;
-  TextTable table;
-  table.header.emplace_back("job");
-  for (const ComparisonColumn& column : comparison.columns)
-    table.header.push_back(printable(column.name));
-  for (const std::size_t run : comparison.order) {
-    TextTable::Row& row = table.rows.emplace_back();
-    row.cells.push_back(comparison.runs[run].id());
-    for (const ComparisonColumn& column : comparison.columns)
-      row.cells.push_back(column.cells[run].empty()
-                              ? "-"
-                              : shortened(printable(format_cell(column, run)), max_cell_width));
-    if (!comparison.runs[run].row.metrics.problem.empty()) row.note = "(incomplete)";
-  }
-  return to_text(table, std::nullopt);
 }
 
 std::string comparison_csv(const Comparison& comparison, bool for_terminal) {
