@@ -112,18 +112,41 @@ match one file of each run. gpl reads the version that *gpl get* would download.
 submitted file that the job has not changed does not count. If *--out* names the file, its
 second copy is read when the worker is gone.
 
-The file is a JSON object, a JSON array of objects, JSON Lines, or CSV with a header. Its
-last record counts. Up to eight final records with the same *step* are combined, because
-some loggers write training and validation metrics separately. Nested keys are joined by
-dots. Null and empty cells are missing values.
+If no run has metrics, *gpl compare* names up to five files that have some. It searches the
+first tasks of up to three jobs, for event files and for names that end in *.json*, *.jsonl*,
+*.ndjson*, *.csv* or *.tsv*. *--quiet* turns that off.
 
-A CSV file with a *step* column may have several kinds of rows that fill different columns,
-as Lightning's does. The newest row of each kind then supplies the metrics that the last step
-lacks, with a warning. gpl searches at most the last 1,000 rows, and in a large file the last
-MiB. A row that only lacks cells of an earlier row replaces it, because they may stand for NaN.
+A file is a set of series, and the table shows the last value of each. The content determines
+the format. TABLES in *gpl*(1) lists the dialects of CSV and JSON.
 
-TABLES in *gpl*(1) lists the accepted dialects. An incomplete last record is skipped. A CSV
-row without a line end counts only if the run has succeeded, and causes a warning.
+Records
+	CSV with a header, JSON Lines, a JSON array of objects, or one object. Each column is a
+	series, and nested keys are joined by dots. Records may have different metrics, as
+	Lightning's do. A warning says if a value is from an earlier step than the last.
+
+Long form
+	A column *value*, and one named *metric*, *name*, *key*, *tag* or *variable*. Each name
+	is a series. A column *split*, *phase*, *stage*, *mode*, *subset* or *dataset* becomes
+	its prefix, as in *val/loss*. An empty value is NaN.
+
+Histories
+	One JSON object with arrays. An array of numbers, such as Keras's *loss*, adds the column
+	*loss.last*, which *--sort loss* selects too. An array of objects adds a column
+	_ARRAY_._KEY_ for each key. For *log_history* in Hugging Face's _trainer_state.json_, the
+	column is just _KEY_, such as *eval_loss*.
+
+TensorBoard
+	The floating-point scalars of an event file. _FILE_ may match up to 16 files with
+	*tfevents* in their names, and the newest value wins. If they are in several
+	directories, each metric starts with its directory, as in *validation/epoch_loss*.
+
+pandas writes NaN as an empty cell or as null. A series therefore has no last value if it
+ends with more empty cells than its last two intervals had. A CSV row does not count if it
+fills a column that the series' last row left empty, and neither does a row of the same
+*step*. A row of bare delimiters counts, unless the file has CRLF line ends.
+
+An incomplete last record is skipped. A CSV row without a line end counts only if the run has
+succeeded, and causes a warning. YAML, space-separated columns and other formats are refused.
 
 # JSON
 
@@ -165,19 +188,26 @@ The object has *schema* (1), *total* (the number of runs before *--limit*), *pro
 
 - A comparison has at most 100,000 runs and 10 million cells.
 - _FILE_ has at most 1024 bytes, and must not name a symbolic link.
-- A record has at most 32 KiB of names and values. A value is cut after 200 bytes.
+- The last values have at most 32 KiB of names and values. A value is cut after 200 bytes.
 - A file over 16 MiB must be UTF-8 with one record on each line.
-- Of a file with one record on each line, gpl parses only the start and the end.
+- The files of up to 250 runs on one machine share 64 MiB of parsing. Of a larger file with
+  one record on each line, gpl searches only the end, and warns. Curves are sampled above
+  8 MiB.
+- Up to 100 invalid lines are skipped, with a warning, unless they are in the first or the
+  last 2 KiB, or the file has at most 8 KiB.
+- A file has at most 4,096 series. An event file has at most 20 million events.
 - A CSV file must not change its header. gpl scans all of it for that.
 - Jobs with *--no-stage* have no metrics, because gpl does not store their files.
 - A local run is known only while it has files that *--out* has not delivered.
-- Every peer that holds a metrics file needs gpl 0.3.0, and has 12 seconds to respond.
+- Every peer that holds a metrics file needs gpl 0.3.0, or 0.4.0 for series, and has 12
+  seconds to respond.
 
 # EXAMPLES
 
 ```
 gpl compare last --metrics metrics.json --sort loss --limit 1
 gpl compare 12-15 --metrics 'logs/*/metrics.csv' --csv > runs.csv
+gpl compare last --metrics '**/*tfevents*' --sort val/accuracy --reverse
 gpl compare 12 15 --diff
 ```
 

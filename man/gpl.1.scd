@@ -256,8 +256,10 @@ JSON is one object, an array of objects, or an object on each line. *NaN* and *I
 accepted. CSV needs a header row, and is read as follows:
 
 - The delimiter is a comma, a semicolon or a tab. Spaces around unquoted cells are dropped.
-- Titles above the header, empty rows, repeated headers and unnamed columns are skipped.
+- Titles above the header, blank lines, repeated headers and unnamed columns are skipped.
   A title with as many cells as the header needs an empty row below it.
+- A row of empty cells counts if one is quoted, as in *""*, or if it has an index in an
+  unnamed first column. Otherwise a grid skips it with a warning.
 - If the first column has only numbers, a row can be commented out with *#*.
 - Decimal commas become points if the delimiter is a semicolon, or if the file has a number
   such as *0,5* and none with a point. A column with other commas, as in *1,2,3*, is text.

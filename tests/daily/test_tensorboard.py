@@ -58,6 +58,9 @@ def test_tensorboard_shows_each_step_of_a_grid_while_it_runs(gpl):
             expected = {f"{task:02}_lr={lr}_width={width}/runs": [lr * width - step for step in range(3)]
                         for task, (lr, width) in enumerate(points)}
             eventually(lambda: curves(laptop) == expected, 60)
+            assert b"use --metrics '**/*tfevents*'" in laptop("compare", job).stderr
+            runs = json.loads(ok(laptop, "compare", job, "--metrics", "runs", "--json"))["runs"]
+            assert [run["metrics"] for run in runs] == [{"step": 2, "loss": lr * width - 2} for lr, width in points]
         finally:
             for process in (follower, board):
                 process.terminate()

@@ -71,6 +71,9 @@ class RunCollector {
   std::vector<Asked> requests_;
 };
 
+/// Reads the file of a local run that the pattern matches (blocking).
+wire::TaskMetrics read_local_metrics(const KeptRun& run, const std::string& pattern);
+
 /// Reads a local run's description and, unless the pattern is empty, its metrics (blocking).
 ComparedRun read_local_run(const RunFolders& folders, const KeptRun& run,
                            const std::string& metrics);

@@ -3,6 +3,8 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <string_view>
+#include <vector>
 
 #include "gpl/core/result.h"
 #include "gpl/wire/task_message.h"
@@ -10,16 +12,22 @@
 /// Reads the metrics files of `gpl compare`. gpl-compare(1) describes the rules and limits.
 namespace gpl::views {
 
+/// The files of one request share this much parsing, because it has a timeout.
+inline constexpr std::uint64_t max_parsed_metrics_bytes = 64U << 20U;
+inline constexpr std::size_t max_event_files = 16;
+
 struct MetricsSource {
   std::string path;  ///< for messages
   std::uint64_t size_bytes = 0;
   /// Returns exactly the requested bytes, or a message that follows "FILE: ".
   std::function<Result<std::string>(std::uint64_t offset, std::uint64_t size_bytes)> read = {};
   bool is_growing = false;  ///< its writer is running or was interrupted
+  /// Only this much of the end of a file with one record on each line is searched for values.
+  std::uint64_t max_parsed_bytes = max_parsed_metrics_bytes;
 };
 
-/// Returns the last record, or with `points`, the numbers of records from all over the file. Reads
-/// only parts of a large file that has one record on each line. Blocks while `read` does.
+/// Returns one record with the last value of each series, or with `points`, records of numbers
+/// from all over the file. Blocks while `read` does.
 wire::TaskMetrics read_metrics(const MetricsSource& source, std::uint32_t points = 0);
 
 /// The same for a file that is verified chunk by chunk.
@@ -35,7 +43,13 @@ wire::TaskMetrics read_metrics_file(int file, MetricsSource source, const std::s
 /// Code::invalid unless the pattern is short enough and stays inside a job's directory.
 Status validate_metrics_pattern(const std::string& pattern);
 
-/// The problem of a task in which the pattern matches both paths.
-std::string format_ambiguous_metrics(const std::string& one, const std::string& other);
+/// The problem of a task in which the pattern matches these paths, or "" if they can be read.
+std::string find_metrics_ambiguity(const std::vector<std::string>& paths);
+
+/// Whether TensorBoard would read a file of this name. A run has a new one for each writer.
+bool is_event_file(std::string_view path);
+/// Combines the readings of a run's event files, of which there must be at least one. The newest
+/// value wins. If the files are in several directories, each name starts with its directory.
+wire::TaskMetrics merge_event_files(std::vector<wire::TaskMetrics> files, bool has_points);
 
 }  // namespace gpl::views

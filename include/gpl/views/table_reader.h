@@ -33,6 +33,7 @@ struct Table {
   std::size_t record_count = 0;
   std::vector<std::string> notes;  ///< on text that was skipped or changed; each follows "FILE: "
   std::vector<std::string> title_cells;  ///< of the CSV rows above the header
+  bool is_json = false;
 };
 
 struct TableOptions {
@@ -45,6 +46,11 @@ struct TableOptions {
   bool flattens = true;
   std::size_t max_columns = Table::max_columns;
   std::size_t max_records = std::numeric_limits<std::size_t>::max();
+  /// A CSV row of bare delimiters is a record, as pandas writes one of NaN. In a file with CR, it
+  /// is a spreadsheet's padding, and is always skipped with a note.
+  bool keeps_bare_rows = false;
+  /// If false, the sink may get records before an error, and a table that is still growing.
+  bool checks_first = true;
 };
 
 /// Receives each record in order, and may move from it. Only the table's notes are still
@@ -52,9 +58,9 @@ struct TableOptions {
 using RecordSink = std::function<void(const Table&, TableRecord&)>;
 
 /// Detects the format and the encoding from the bytes. An empty file has no records. Returns
-/// Code::invalid with a message that follows "FILE: " and names the line. The whole text is checked
-/// before `sink` gets the first record. The reader keeps no records, and its time is linear in the
-/// input.
+/// Code::invalid with a message that follows "FILE: " and names the line. By default, the whole
+/// text is checked before `sink` gets the first record. The reader keeps no records, and its time
+/// is linear in the input.
 Result<Table> read_table(std::string bytes, const TableOptions& options, const RecordSink& sink);
 
 /// The decimal number that the whole text is. NaN, Inf and Infinity count, in any case.

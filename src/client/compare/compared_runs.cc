@@ -63,33 +63,44 @@ std::optional<Outcome> local_outcome(const std::string& text) {
   return Lost{};
 }
 
-wire::TaskMetrics read_local_metrics(const KeptRun& run, const std::string& pattern,
-                                     bool is_growing) {
-  const artifact::PathPatterns patterns({pattern});
-  std::string path;
-  for (const artifact::Entry& file : run.files) {
-    if (file.type == artifact::EntryType::directory || !patterns.matches(file.path)) continue;
-    if (!path.empty())
-      return {.problem =
-                  views::format_ambiguous_metrics(relative_path(path), relative_path(file.path))};
-    path = file.path;
-  }
-  if (path.empty() && run.outcome.empty()) return {};
-  if (path.empty())
-    return {.problem = "no kept file matches " + pattern +
-                       ". A local run does not keep the files that --out has delivered"};
+wire::TaskMetrics read_local_file(const KeptRun& run, const artifact::Entry& file) {
   const RecordedFile recorded =
-      run.manifest.contains(path) ? run.manifest.at(path) : RecordedFile();
-  const std::string on_disk =
-      run.files_path + "/" + (run.outcome.empty() ? relative_path(path) : path);
+      run.manifest.contains(file.path) ? run.manifest.at(file.path) : RecordedFile();
+  const std::string path = relative_path(file.path);
+  const std::string on_disk = run.files_path + "/" + (run.outcome.empty() ? path : file.path);
   wire::TaskMetrics metrics = views::read_metrics_file(
       artifact::open_own_file(AT_FDCWD, on_disk).get(),
-      {relative_path(path), recorded.size_bytes, {}, is_growing}, recorded.content);
-  if (metrics.problem.empty()) metrics.problem = run.warning;
+      {path, recorded.size_bytes, {}, local_outcome(run.outcome) != Outcome{Exited{0}}},
+      recorded.content);
+  metrics.mtime_ns = file.mtime_ns;
   return metrics;
 }
 
 }  // namespace
+
+wire::TaskMetrics read_local_metrics(const KeptRun& run, const std::string& pattern) {
+  const artifact::PathPatterns patterns({pattern});
+  std::vector<const artifact::Entry*> files;
+  std::vector<std::string> paths;
+  for (const artifact::Entry& file : run.files) {
+    if (file.type == artifact::EntryType::directory || !patterns.matches(file.path)) continue;
+    files.push_back(&file);
+    paths.push_back(relative_path(file.path));
+  }
+  if (files.empty() && run.outcome.empty()) return {};
+  if (files.empty())
+    return {.problem = "no kept file matches " + pattern +
+                       ". A local run does not keep the files that --out has delivered"};
+  if (std::string problem = views::find_metrics_ambiguity(paths); !problem.empty())
+    return {.problem = std::move(problem)};
+  std::vector<wire::TaskMetrics> parts;
+  parts.reserve(files.size());
+  for (const artifact::Entry* file : files) parts.push_back(read_local_file(run, *file));
+  wire::TaskMetrics metrics =
+      parts.size() == 1 ? parts.front() : views::merge_event_files(std::move(parts), false);
+  if (metrics.problem.empty()) metrics.problem = run.warning;
+  return metrics;
+}
 
 std::string ComparedRun::job_id() const {
   return is_local ? local_name(job->id) : std::to_string(job->id.value);
@@ -247,8 +258,7 @@ ComparedRun read_local_run(const RunFolders& folders, const KeptRun& run,
   row.is_running = !row.outcome;
   row.run_time =
       (row.outcome ? Instant{run.ended_ms} : posix::wall_clock()) - Instant{run.started_ms};
-  if (!metrics.empty())
-    row.metrics = read_local_metrics(run, metrics, row.outcome != Outcome{Exited{0}});
+  if (!metrics.empty()) row.metrics = read_local_metrics(run, metrics);
   return compared;
 }
 

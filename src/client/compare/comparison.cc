@@ -96,8 +96,7 @@ void sort_runs(Comparison& table, const ComparisonColumn& column, bool is_revers
     wire::TaskMetrics& metrics = table.runs[i].row.metrics;
     if (keys[i].rank == Rank::missing && !metrics.records.empty())
       report_absence(table.runs[i],
-                     "the last record of " + metrics.path + " has no value for " + column.key,
-                     warnings);
+                     metrics.path + " has no value for " + column.key + " at its end", warnings);
     if (keys[i].rank == Rank::text && metrics.problem.empty())
       metrics.problem = column.key + " is " + in_quotes(keys[i].text) + ", which is not a number";
   }
@@ -107,6 +106,11 @@ void sort_runs(Comparison& table, const ComparisonColumn& column, bool is_revers
 
 const ComparisonColumn* find_sort_column(const Comparison& table, const std::string& name) {
   auto at = std::ranges::find(table.columns, name, &ComparisonColumn::name);
+  // The name of a history stands for its last value.
+  if (const auto last = std::ranges::find(table.columns, name + ".last", &ComparisonColumn::name);
+      at != table.columns.end() && last != table.columns.end() &&
+      std::ranges::any_of(at->cells, [](const auto& cell) { return cell.starts_with('['); }))
+    return &*last;
   if (at == table.columns.end()) at = std::ranges::find(table.columns, name, qualified_name);
   if (at == table.columns.end())
     at = std::ranges::find(table.columns, name, &ComparisonColumn::key);
@@ -128,7 +132,7 @@ std::string format_unknown_column(const Comparison& table, const ComparisonOptio
   else if (options.metrics.empty())
     message += ". A metric needs --metrics FILE";
   else if (!metrics.empty())
-    message += ". Only a file's last record counts. Its metrics include " + in_words(metrics);
+    message += ". The metrics include " + in_words(metrics);
   return message;
 }
 

@@ -41,43 +41,57 @@ struct MetricsBatch {
 
   wire::TaskReport operator()() {
     wire::TaskReport report;
-    for (const auto& [task, file] : reduce_listing()) {
-      report.rows.push_back({.attempt = file.attempt, .metrics = read(file)});
+    const std::vector<wire::ResultFile> files = reduce_listing();
+    for (const wire::ResultFile& file : files) {
+      report.rows.push_back({.attempt = file.attempt, .metrics = read(file, files.size())});
       report.rows.back().metrics.mtime_ns = file.mtime_ns;
     }
     report.listing = std::move(listing);
     return report;
   }
 
-  /// Keeps two matches of each attempt, which show an ambiguity, and one other file, which shows
-  /// that the attempt is stored. Returns each task's newest match that this peer has.
-  std::map<TaskId, wire::ResultFile> reduce_listing() {
+  /// Keeps enough matches of each attempt to show an ambiguity, and one other file, which shows
+  /// that the attempt is stored. Returns each task's newest match that this peer has, and the other
+  /// event files of that attempt.
+  std::vector<wire::ResultFile> reduce_listing() {
     const auto rank = [](const wire::ResultFile& file) {
       return std::tuple(file.attempt, !is_checkpoint_file(file), file.mtime_ns);
     };
     const artifact::PathPatterns pattern({request.metrics});
-    std::map<std::tuple<Fence, bool, bool>, int> counts;
+    std::map<std::tuple<Fence, bool, std::size_t>, std::size_t> counts;
     std::map<TaskId, wire::ResultFile> newest;
+    std::vector<wire::ResultFile> selected;
     for (wire::ResultFile& file : std::exchange(listing.files, {})) {
       const bool matches = !file.is_folder && !*file.is_removed && pattern.matches(file.path);
+      const bool is_event = views::is_event_file(file.path);
+      const std::size_t limit = !matches ? 1 : is_event ? views::max_event_files + 1 : 2;
       if (!request.tasks.contains(file.task) ||
-          ++counts[{file.attempt, is_checkpoint_file(file), matches}] > (matches ? 2 : 1))
+          ++counts[{file.attempt, is_checkpoint_file(file), limit}] > limit)
         continue;
       if (matches && (!*file.stored || !file.stored->value().holders.empty())) {
         wire::ResultFile& kept = newest.try_emplace(file.task, file).first->second;
         if (rank(kept) < rank(file)) kept = file;
+        if (is_event) selected.push_back(file);
       }
       if (!matches && *file.stored) (*file.stored)->content.clear();
       listing.files.push_back(std::move(file));
     }
-    return newest;
+    std::erase_if(selected, [&](const wire::ResultFile& file) {
+      return file.attempt != newest.at(file.task).attempt;
+    });
+    for (auto& [task, file] : newest)
+      if (!views::is_event_file(file.path)) selected.push_back(std::move(file));
+    return selected;
   }
 
-  wire::TaskMetrics read(const wire::ResultFile& file) const {
+  wire::TaskMetrics read(const wire::ResultFile& file, std::size_t file_count) const {
     if (file.is_link)
       return {.path = file.path, .problem = file.path + " is a symbolic link. Name its target"};
     const views::MetricsSource source{
-        file.path, file.size_bytes, {}, !has_task(request.succeeded, file.task)};
+        .path = file.path,
+        .size_bytes = file.size_bytes,
+        .is_growing = !has_task(request.succeeded, file.task),
+        .max_parsed_bytes = views::max_parsed_metrics_bytes / file_count + 1};
     const std::string hash = *file.stored ? file.stored->value().content : "";
     if (is_checkpoint_file(file)) return read_saved_metrics(store, source, hash, request.points);
     const Result<posix::Fd> directory = posix::open_folder(directories.at(file.attempt));
@@ -125,6 +139,20 @@ wire::TaskMetrics take_reading(const MetricReadings& readings, const wire::Resul
           .problem = file.path + " has conflicting versions. Download it with 'gpl get'"};
 }
 
+wire::TaskMetrics take_readings(const MetricReadings& readings,
+                                const std::vector<const wire::ResultFile*>& files,
+                                bool has_points) {
+  if (files.size() == 1) return take_reading(readings, *files[0]);
+  std::vector<std::string> paths(files.size());
+  std::ranges::transform(files, paths.begin(), &wire::ResultFile::path);
+  if (std::string problem = views::find_metrics_ambiguity(paths); !problem.empty())
+    return {.problem = std::move(problem)};
+  std::vector<wire::TaskMetrics> parts;
+  parts.reserve(files.size());
+  for (const wire::ResultFile* file : files) parts.push_back(take_reading(readings, *file));
+  return views::merge_event_files(std::move(parts), has_points);
+}
+
 }  // namespace
 
 void read_own_metrics(const LooseFileSources& sources, ResultReader& reader,
@@ -148,7 +176,7 @@ void read_own_metrics(const LooseFileSources& sources, ResultReader& reader,
   list_stored(std::vector<wire::ResultFile>());
 }
 
-void select_metrics(const ResultQuery& query, const std::string& pattern,
+void select_metrics(const ResultQuery& query, const wire::AskTasks& request,
                     std::map<PeerId, wire::TaskReport>& reports,
                     std::map<TaskId, wire::TaskRow>& rows) {
   ResultListings listings;
@@ -159,7 +187,7 @@ void select_metrics(const ResultQuery& query, const std::string& pattern,
   }
   const wire::Results merged = merge_results(query, listings).results;
 
-  const artifact::PathPatterns patterns({pattern});
+  const artifact::PathPatterns patterns({request.metrics});
   std::map<TaskId, std::vector<const wire::ResultFile*>> matches;
   for (const wire::ResultFile& file : merged.files) {
     if (file.is_folder || !rows.contains(file.task) || !patterns.matches(file.path)) continue;
@@ -170,10 +198,7 @@ void select_metrics(const ResultQuery& query, const std::string& pattern,
   std::set<TaskId> current;
   for (const auto& [task, files] : matches) {
     wire::TaskRow& row = rows.at(task);
-    if (files.size() > 1)
-      row.metrics.problem = views::format_ambiguous_metrics(files[0]->path, files[1]->path);
-    else
-      row.metrics = take_reading(readings, *files[0]);
+    row.metrics = take_readings(readings, files, request.points > 0);
     if (files[0]->attempt == row.attempt && !is_checkpoint_file(*files[0])) current.insert(task);
   }
   for (const wire::MissingFiles& missing : *merged.missing)

@@ -21,7 +21,7 @@ void read_own_metrics(const LooseFileSources& sources, ResultReader& reader,
 
 /// Moves the metrics from the holders' reports to `rows`. A task whose file may be with a peer that
 /// did not report gets a problem.
-void select_metrics(const ResultQuery& query, const std::string& pattern,
+void select_metrics(const ResultQuery& query, const wire::AskTasks& request,
                     std::map<PeerId, wire::TaskReport>& reports,
                     std::map<TaskId, wire::TaskRow>& rows);
 

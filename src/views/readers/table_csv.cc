@@ -17,14 +17,16 @@ struct CsvRow {
   std::size_t extent = 0;  ///< cells up to the last filled one
   bool has_line_end = false;
   bool has_open_quote = false;
+  bool has_quotes = false;
 };
 
-/// Splits text into rows, and skips the empty ones.
+/// Splits text into rows, and skips blank lines.
 class CsvRows {
  public:
   CsvRows(std::string_view text, char delimiter) : cursor_(text), delimiter_(delimiter) {}
 
-  std::optional<CsvRow> next() {
+  /// Rows whose cells are all empty are skipped too, unless `includes_empty` is set.
+  std::optional<CsvRow> next(bool includes_empty = false) {
     while (!cursor_.at_end()) {
       CsvRow row{line_++, {}};
       do {
@@ -37,6 +39,7 @@ class CsvRows {
       } while (cursor_.take(delimiter_));
       row.has_line_end = cursor_.take('\n');
       if (row.filled > 0 || row.has_open_quote) return row;
+      if (includes_empty && (row.has_quotes || row.cells.size() > 1)) return row;
     }
     return std::nullopt;
   }
@@ -53,6 +56,7 @@ class CsvRows {
         if (!cursor_.take("\"\"")) break;
         cell += '"';
       }
+      row.has_quotes = true;
       row.has_open_quote = !cursor_.take('"');
       if (trimmed(cursor_.take_while(is_in_cell)).empty()) {
         line_ += static_cast<std::size_t>(std::ranges::count(cell, '\n'));
@@ -202,7 +206,7 @@ class DecimalCommas {
       table.notes.push_back(
           "column " + in_quotes(table.columns[column]) +
           (converts_ ? " has decimal commas: " + in_quotes(text) + " was read as " +
-                           with_decimal_point(text).value_or("")
+                           with_decimal_point(text).value_or("") + ". JSON Lines would keep it"
                      : " may have decimal commas, but " + in_quotes(text) + " was kept as text"));
   }
 
@@ -278,6 +282,14 @@ Status fill_csv_record(CsvRow& row, const CsvRow& header, TableRecord& record,
   return success();
 }
 
+/// Whether a row whose named cells are all empty is a record. pandas writes the index of such a
+/// row in an unnamed first column, and quotes its only cell.
+bool is_empty_record(const CsvRow& row, const CsvRow& header, const TableOptions& options) {
+  if (row.cells.size() < header.extent) return false;
+  if (row.filled > 0) return row.extent == 1;
+  return row.has_quotes || options.keeps_bare_rows;
+}
+
 /// One pass over the text.
 Result<Table> scan_csv(std::string_view text, const CsvLayout& layout, const TableOptions& options,
                        const std::function<void(const TableRecord&)>& on_record) {
@@ -290,11 +302,12 @@ Result<Table> scan_csv(std::string_view text, const CsvLayout& layout, const Tab
   TableRecord record;
   TableRecord last;
   std::set<std::size_t> unnamed;
-  while (std::optional<CsvRow> row = rows.next()) {
+  bool has_skipped_empty = false;
+  while (std::optional<CsvRow> row = rows.next(!header.cells.empty())) {
     // Such a quote has swallowed later rows.
     if (row->has_open_quote && trimmed(row->cells.back()).find('\n') != std::string_view::npos)
       return table_error(row->line, "has a quote that is never closed");
-    const bool is_short = row->cells.size() < header.extent;
+    const bool is_short = row->filled > 0 && row->cells.size() < header.extent;
     if (row->has_open_quote || (!row->has_line_end && (options.is_growing || is_short))) {
       if (!options.allows_cut_end)
         return table_error(row->line, "is incomplete: the file ends inside a row");
@@ -311,11 +324,16 @@ Result<Table> scan_csv(std::string_view text, const CsvLayout& layout, const Tab
       return table_error(row->line, "is a second header with other columns. Use one file for each");
     } else if (Status filled = fill_csv_record(*row, header, record, unnamed); !filled.ok()) {
       return filled.error();
-    } else if (!std::ranges::all_of(record.fields, &TableField::is_null)) {
+    } else if (const bool is_empty = std::ranges::all_of(record.fields, &TableField::is_null);
+               !is_empty || is_empty_record(*row, header, options)) {
       if (++table.record_count > options.max_records)
         return table_error(row->line, format_record_limit(options));
       on_record(record);
-      std::swap(record, last);
+      if (!is_empty) std::swap(record, last);
+    } else if (!std::exchange(has_skipped_empty, true)) {
+      table.notes.push_back(
+          at_table_line(row->line, "has only empty cells. Such rows were skipped") +
+          (options.allows_cut_end ? "" : ". To keep one, write \"\" in a cell"));
     }
   }
   for (const std::size_t position : unnamed)
@@ -341,7 +359,8 @@ Result<Table> read_csv_table(std::string_view text, const TableOptions& options,
       return;
     }
     without_comments.observe(record);
-    starts_with_numbers = is_csv_number(record.fields.front().text);
+    starts_with_numbers = is_csv_number(record.fields.front().text) ||
+                          std::ranges::all_of(record.fields, &TableField::is_null);
   });
   if (!read.ok()) return read;
   Table& table = read.value();

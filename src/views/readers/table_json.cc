@@ -12,16 +12,25 @@
 namespace gpl::views {
 namespace {
 
+/// Most numbers are such, and this is much faster than converting them.
+bool is_plain_decimal(std::string_view token) {
+  TextCursor cursor(token);
+  cursor.take('-');
+  if (cursor.take_while(is_digit).empty()) return false;
+  if (cursor.take('.')) cursor.take_while(is_digit);
+  return cursor.at_end();
+}
+
 /// Reads a sequence of objects, or of arrays of objects. A method returns false after an error.
 class JsonTableReader {
  public:
-  JsonTableReader(std::string_view text, const TableOptions& options,
-                  std::function<void(TableRecord&)> on_record)
+  JsonTableReader(std::string_view text, const TableOptions& options, RecordSink on_record)
       : cursor_(text.substr(0, text.find_last_not_of(" \t\n") + 1)),
         options_(options),
         on_record_(std::move(on_record)) {}
 
   Result<Table> read(std::size_t start) {
+    table_.is_json = true;
     const std::string_view title = cursor_.text().substr(0, start);
     cursor_.take(title);
     if (!trimmed(title).empty())
@@ -46,8 +55,10 @@ class JsonTableReader {
   static constexpr std::size_t max_key_bytes = 1024;
 
   std::size_t line() {
-    for (; counted_ < cursor_.at(); ++counted_)
-      if (cursor_.text()[counted_] == '\n') ++line_;
+    if (counted_ < cursor_.at()) {
+      line_ += static_cast<std::size_t>(std::ranges::count(since(counted_), '\n'));
+      counted_ = cursor_.at();
+    }
     return line_;
   }
 
@@ -77,10 +88,12 @@ class JsonTableReader {
 
   bool read_record() {
     const bool is_object = take('{');
-    record_ = {line(), {}};
+    record_.line = line();
+    record_.fields.clear();
     if (!is_object) return expected("an object such as {\"lr\": 0.1}");
     if (!read_members("", 1, true)) return false;
-    std::ranges::stable_sort(record_.fields, {}, &TableField::column);
+    if (!std::ranges::is_sorted(record_.fields, {}, &TableField::column))
+      std::ranges::stable_sort(record_.fields, {}, &TableField::column);
     if (const auto twice = std::ranges::adjacent_find(record_.fields, {}, &TableField::column);
         twice != record_.fields.end()) {
       cursor_ = TextCursor(cursor_.text());  // so that this is not taken for a cut end
@@ -91,7 +104,7 @@ class JsonTableReader {
       cursor_ = TextCursor(cursor_.text());
       return fail(format_record_limit(options_));
     }
-    on_record_(record_);
+    on_record_(table_, record_);
     complete_columns_ = table_.columns.size();
     return true;
   }
@@ -141,7 +154,8 @@ class JsonTableReader {
     } else {
       const std::string_view token = cursor_.take_while(
           [](char c) { return is_alphanumeric(c) || c == '.' || c == '-' || c == '+'; });
-      if (token != "true" && token != "false" && token != "null" && !table_number(token))
+      if (!is_plain_decimal(token) && token != "true" && token != "false" && token != "null" &&
+          !table_number(token))
         return expected(token.empty() ? "a value" : "a value, not " + in_quotes(token));
     }
     return !stores || store(key, since(start), since(start) == "null");
@@ -164,7 +178,7 @@ class JsonTableReader {
 
   TextCursor cursor_;
   TableOptions options_;
-  std::function<void(TableRecord&)> on_record_;
+  RecordSink on_record_;
   Table table_;
   TableRecord record_;
   std::map<std::string, std::size_t> columns_;
@@ -178,10 +192,12 @@ class JsonTableReader {
 
 Result<Table> read_json_table(std::string_view text, std::size_t start, const TableOptions& options,
                               const RecordSink& sink) {
-  Result<Table> table = JsonTableReader(text, options, [](TableRecord&) {}).read(start);
+  if (!options.checks_first) return JsonTableReader(text, options, sink).read(start);
+  Result<Table> table =
+      JsonTableReader(text, options, [](const Table&, TableRecord&) {}).read(start);
   if (!table.ok()) return table;
-  return JsonTableReader(text, options, [&](TableRecord& record) { sink(table.value(), record); })
-      .read(start);
+  const auto pass_on = [&](const Table&, TableRecord& record) { sink(table.value(), record); };
+  return JsonTableReader(text, options, pass_on).read(start);
 }
 
 }  // namespace gpl::views

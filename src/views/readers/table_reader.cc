@@ -15,6 +15,7 @@ namespace {
 std::optional<std::size_t> find_json_start(std::string_view text) {
   constexpr int max_title_lines = 5;
   TextCursor cursor(text);
+  bool has_only_comments = true;
   for (int line = 0; line <= max_title_lines; ++line) {
     cursor.take_while(is_whitespace);
     TextCursor ahead = cursor;
@@ -23,7 +24,10 @@ std::optional<std::size_t> find_json_start(std::string_view text) {
       if (ahead.at_end() || !is_lower(to_lower(ahead.rest().front()))) return cursor.at();
     }
     if (line == 0 ? ahead.take('{') : ahead.take("{\"") && !ahead.next_is('"')) return cursor.at();
-    cursor.take_while([](char c) { return c != '\n'; });
+    const std::size_t start = cursor.at();
+    const std::string_view title = trimmed(cursor.take_while([](char c) { return c != '\n'; }));
+    if (has_only_comments && (title == "{" || title == "[")) return start;
+    has_only_comments = has_only_comments && title.find_first_of("#/`") == 0;
   }
   return std::nullopt;
 }
@@ -44,14 +48,15 @@ std::optional<double> table_number(std::string_view text) {
 Result<Table> read_table(std::string bytes, const TableOptions& options, const RecordSink& sink) {
   if (bytes.starts_with("PK\x03\x04") || bytes.starts_with("\xd0\xcf\x11\xe0"))
     return Error{Code::invalid, "the file is a workbook or an archive. Save it as CSV"};
+  TableOptions implied = options;
+  implied.allows_cut_end = options.allows_cut_end || options.is_growing;
+  implied.keeps_bare_rows = options.keeps_bare_rows && bytes.find('\r') == std::string::npos;
   const Result<std::string> decoded = decode_text(std::move(bytes));
   if (!decoded.ok()) return Error{Code::invalid, "the file " + decoded.error().message};
   const std::string_view text = decoded.value();
   if (const std::size_t at = text.find('\0'); at != std::string_view::npos)
     return table_error(static_cast<std::size_t>(std::ranges::count(text.substr(0, at), '\n')) + 1,
                        "has a NUL byte, so the file is not CSV or JSON");
-  TableOptions implied = options;
-  implied.allows_cut_end = options.allows_cut_end || options.is_growing;
   const std::optional<std::size_t> start = find_json_start(text);
   return start ? read_json_table(text, *start, implied, sink) : read_csv_table(text, implied, sink);
 }

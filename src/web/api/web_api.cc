@@ -108,6 +108,7 @@ void WebApi::route(WebExchange& exchange) const {
   if (path == "/api/jobs") return get_web_jobs(exchange);
   if (path == "/api/compare") return get_web_comparison(exchange);
   if (path == "/api/compare/curves") return get_web_curves(exchange);
+  if (path == "/api/compare/files") return get_web_metrics_files(exchange);
   if (path == "/api/queue") return get_web_queue(exchange);
   if (TextCursor text(path); text.take("/api/jobs/")) {
     const auto id = number_in<std::uint64_t>(text.take_while(is_digit));

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "gpl/client/comparison.h"
+#include "gpl/client/metrics_search.h"
 #include "gpl/core/job_selector.h"
 #include "gpl/views/table_reader.h"
 #include "web/api/web_endpoints.h"
@@ -42,25 +43,32 @@ Result<std::vector<client::ChosenJob>> apply_selector(const JobSelector& selecto
   return chosen;
 }
 
+/// Starts the operation on the jobs that the parameter `jobs` names.
+template <class Operation>
+void start_on_jobs(WebExchange& exchange, const std::shared_ptr<Operation>& operation,
+                   bool needs_records) {
+  const Result<JobSelector> selector = parse_job_selector(exchange.request().parameter("jobs"));
+  if (!selector.ok()) return fail_comparison(exchange, selector.error());
+  exchange.hold(operation);
+  exchange.query_jobs(
+      {.queries = client::queries_of(selector.value(), {}),
+       .details = true,
+       .records = needs_records},
+      [&exchange, selector, &held = *operation](const std::vector<wire::JobSummary>& jobs) {
+        const auto chosen = apply_selector(selector.value(), jobs);
+        chosen.ok() ? held.start(chosen.value()) : fail_comparison(exchange, chosen.error());
+      });
+}
+
 /// Collects the runs that the parameters `jobs` and `metrics` name.
 void with_compared_runs(WebExchange& exchange, std::uint32_t points,
                         void (*respond)(WebExchange&, ComparedRuns&)) {
-  const Result<JobSelector> selector = parse_job_selector(exchange.request().parameter("jobs"));
-  if (!selector.ok()) return fail_comparison(exchange, selector.error());
   const auto collector = std::make_shared<client::RunCollector>(
       exchange.session(), exchange.request().parameter("metrics"), points,
       [&exchange, respond](Result<ComparedRuns> runs) {
         runs.ok() ? respond(exchange, runs.value()) : fail_comparison(exchange, runs.error());
       });
-  exchange.hold(collector);
-  exchange.query_jobs(
-      {.queries = client::queries_of(selector.value(), {}),
-       .details = true,
-       .records = points == 0},
-      [&exchange, selector, &held = *collector](const std::vector<wire::JobSummary>& jobs) {
-        const auto chosen = apply_selector(selector.value(), jobs);
-        chosen.ok() ? held.start(chosen.value()) : fail_comparison(exchange, chosen.error());
-      });
+  start_on_jobs(exchange, collector, points == 0);
 }
 
 void respond_with_table(WebExchange& exchange, ComparedRuns& runs) {
@@ -118,6 +126,14 @@ void get_web_comparison(WebExchange& exchange) {
 
 void get_web_curves(WebExchange& exchange) {
   with_compared_runs(exchange, wire::AskTasks::max_points, respond_with_curves);
+}
+
+void get_web_metrics_files(WebExchange& exchange) {
+  const auto respond = [&exchange](const std::vector<std::string>& files) {
+    exchange.succeed({{"files", files}});
+  };
+  start_on_jobs(exchange, std::make_shared<client::MetricsFileSearch>(exchange.session(), respond),
+                false);
 }
 
 }  // namespace gpl::web

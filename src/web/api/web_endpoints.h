@@ -39,6 +39,7 @@ bool is_job_readable(const wire::JobSummary& job);
 // web_compare.cc
 void get_web_comparison(WebExchange& exchange);
 void get_web_curves(WebExchange& exchange);
+void get_web_metrics_files(WebExchange& exchange);
 
 // web_log.cc
 void get_web_log(WebExchange& exchange, const wire::JobSummary& job);

@@ -139,8 +139,7 @@ class TasksAnswer : public AnsweringWith<ResultsContext> {
         if (seen.run_time) at->second.run_time = seen.run_time;
         if (seen.started_at) at->second.started_at = seen.started_at;
       }
-    if (!request_.metrics.empty())
-      select_metrics(query(*state, *job), request_.metrics, reports_, rows_);
+    if (!request_.metrics.empty()) select_metrics(query(*state, *job), request_, reports_, rows_);
     wire::TaskReport response;
     for (auto& [task, row] : rows_) {
       if (!row.metrics.problem.empty()) row.metrics.problem += refusal_;
