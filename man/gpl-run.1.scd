@@ -643,7 +643,8 @@ also without a cluster. Output lines start with the task's number and values.
 _VALUES_ is a list, separated by commas. Each value is passed as written. An element of two
 or three numbers, _START_:_STOP_[:_STEP_], is a range that includes _STOP_ if a step reaches
 it. Ranges use exact decimal arithmetic, and _STEP_ defaults to 1 for integers. A backslash
-makes the next comma, colon or backslash literal.
+makes the next comma, colon or backslash literal. Commas separate values inside brackets
+too, which causes a warning.
 
 ```
 --grid seed=1:3,10       1  2  3  10
@@ -659,8 +660,16 @@ not a string is passed as written.
 
 *{*_NAME_*}* is replaced in the command, in the arguments of a batch script, and in the
 job's variables, except secrets. It is an error in other options, such as *--out* and
-*--checkpoint*. Undeclared names and *${*_NAME_*}* are left unchanged. Each value is also in
-a variable: that of *batch-size* is *GPL_GRID_BATCH_SIZE*.
+*--checkpoint*. Undeclared names are left unchanged, with a warning, and so is *${*_NAME_*}*
+without one. Each value is also in a variable: that of *batch-size* is *GPL_GRID_BATCH_SIZE*.
+
+An empty value is an empty argument. *{*_NAME_*?}* is like *{*_NAME_*}*, but an argument that
+consists only of it is left out if the value is empty. In a shell script, it must be unquoted
+for that. This form needs gpl 0.4.0 on every machine.
+
+```
+gpl run --grid amp=--amp, -- python3 train.py '{amp?}'
+```
 
 A value is never split into several arguments. In the script of *sh -c*, *bash -c* and
 other POSIX shells, *gpl* quotes it as needed, whether or not the placeholder is in quotes.

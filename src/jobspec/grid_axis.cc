@@ -10,6 +10,8 @@
 namespace gpl::jobspec {
 namespace {
 
+constexpr std::size_t max_quoted_bytes = 120;
+
 /// `digits` divided by 10 to the power of `decimals`.
 struct WrittenDecimal {
   std::string digits;  ///< with their sign
@@ -86,6 +88,23 @@ std::string take_grid_value(TextCursor& cursor) {
   }
 }
 
+/// Returns the text with the commas inside brackets escaped, or nothing if there are none.
+std::optional<std::string> escape_bracketed_commas(std::string_view text) {
+  std::string escaped;
+  int depth = 0;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    if (text[i] == '\\' && i + 1 < text.size()) {
+      escaped += text.substr(i++, 2);
+      continue;
+    }
+    if (std::string_view("[({").find(text[i]) != text.npos) ++depth;
+    if (std::string_view("])}").find(text[i]) != text.npos && depth > 0) --depth;
+    if (text[i] == ',' && depth > 0) escaped += '\\';
+    escaped += text[i];
+  }
+  return depth == 0 && escaped != text ? std::optional(escaped) : std::nullopt;
+}
+
 /// Returns what keeps a record from being a task, or "".
 std::string problem_of_row(const views::TableRecord& record,
                            const std::vector<std::string>& names) {
@@ -127,6 +146,11 @@ Result<GridAxis> parse_grid_axis(std::string_view text, std::vector<std::string>
     }
     const Result<GridRange> range = make_range(value, numbers);
     if (!range.ok()) return range.error();
+    if (range.value().count == 1 && views::table_number(value.substr(0, value.find(':'))) !=
+                                        views::table_number(split(value, ':')[1]))
+      warnings.push_back("--grid " + printable(name) + ": " + in_quotes(value) +
+                         " has only one value, because it means START:STOP:STEP. For several, "
+                         "list them with commas, or use a smaller step");
     if (axis.values.empty() && cursor.at_end()) return GridAxis{{name}, {}, range.value()};
     if (axis.values.size() + range.value().count > Grid::max_bytes)
       return Error{Code::invalid, "the range " + in_quotes(value) +
@@ -134,14 +158,18 @@ Result<GridAxis> parse_grid_axis(std::string_view text, std::vector<std::string>
     for (std::uint64_t i = 0; i < range.value().count; ++i)
       axis.values.push_back(range_value(range.value(), i));
   } while (cursor.take(','));
-  const auto odd = std::ranges::find_if(axis.values, [](const std::string& value) {
-    return value.empty() || trimmed(value) != value;
-  });
-  if (odd != axis.values.end())
-    warnings.push_back("--grid " + printable(name) +
-                       (odd->empty()
-                            ? " has an empty value"
-                            : ": the spaces in " + in_quotes(*odd) + " are part of the value"));
+  const auto padded = std::ranges::find_if(
+      axis.values, [](const std::string& value) { return trimmed(value) != value; });
+  if (const std::optional<std::string> escaped = escape_bracketed_commas(text))
+    warnings.push_back("--grid " + printable(name) + " has " +
+                       counted(axis.values.size(), "value") +
+                       ", because commas also separate values inside brackets. To keep these "
+                       "whole, write " +
+                       (text.size() <= max_quoted_bytes ? printable(shell_words({*escaped}))
+                                                        : "\\, for their commas"));
+  else if (padded != axis.values.end())
+    warnings.push_back("--grid " + printable(name) + ": the spaces in " + in_quotes(*padded) +
+                       " are part of the value");
   return axis;
 }
 
@@ -153,7 +181,6 @@ Result<GridAxis> read_grid_file(const std::string& path, std::string_view comman
   if (!text.ok()) return text.error();
   GridAxis axis;
   std::string problem;
-  std::vector<std::size_t> with_empty;
   std::vector<std::size_t> with_other_encoding;
   const std::size_t max_values = text.value().size();
   const auto add_row = [&](const views::Table& whole, views::TableRecord& record) {
@@ -163,10 +190,6 @@ Result<GridAxis> read_grid_file(const std::string& path, std::string_view comman
       problem.insert(0, cli::format_line_numbers({record.line}) + " ");
       return;
     }
-    if (std::ranges::any_of(record.fields, [](const views::TableField& field) {
-          return field.is_null && field.text.empty();
-        }))
-      with_empty.push_back(record.line);
     if (std::ranges::any_of(record.fields, has_invalid_utf8, &views::TableField::text))
       with_other_encoding.push_back(record.line);
     axis.values.reserve(std::min(whole.record_count * whole.columns.size(), max_values));
@@ -191,9 +214,12 @@ Result<GridAxis> read_grid_file(const std::string& path, std::string_view comman
                      " does not match the rows below it. Quote values that contain the delimiter"};
   if (!problem.empty()) return Error{Code::invalid, prefix + problem};
   for (const std::string& note : table.value().notes) warnings.push_back(prefix + note);
-  if (!with_empty.empty())
-    warnings.push_back(prefix + "empty cells are passed as empty text (" +
-                       cli::format_line_numbers(with_empty) + ")");
+  const auto is_list = [](const std::string& value) { return value.starts_with('['); };
+  if (table.value().record_count == 1 && table.value().is_json &&
+      std::ranges::any_of(axis.values, is_list))
+    warnings.push_back(prefix +
+                       "it is one task, whose values are whole lists. For every "
+                       "combination, write --grid NAME=A,B for each parameter");
   if (!with_other_encoding.empty())
     warnings.push_back(prefix + "bytes that are not UTF-8 are passed unchanged (" +
                        cli::format_line_numbers(with_other_encoding) + ")");

@@ -6,6 +6,7 @@
 #include "gpl/core/job_kind.h"
 #include "gpl/core/text.h"
 #include "jobspec/grid_axis.h"
+#include "jobspec/grid_warnings.h"
 
 namespace gpl::jobspec {
 namespace {
@@ -73,22 +74,6 @@ Status refuse_shared_placeholder(const cli::ParsedOptions& options, const std::s
   return success();
 }
 
-void warn_of_unused_parameters(const Grid& grid, JobRequest& request) {
-  std::string text = joined(request.job.spec.command, " ");
-  for (const EnvironmentVariable& variable : request.job.spec.env) text += " " + variable.value;
-  std::vector<std::string> placeholders;
-  std::vector<std::string> variables;
-  for (const std::string& name : parameter_names(grid)) {
-    if (has_placeholder(text, name) || text.find(grid_variable(name)) != std::string::npos)
-      continue;
-    placeholders.push_back("{" + name + "}");
-    variables.push_back("$" + grid_variable(name));
-  }
-  if (!placeholders.empty())
-    request.warnings.push_back("the command does not use " + in_words(placeholders) +
-                               ", so it has to read " + in_words(variables));
-}
-
 }  // namespace
 
 Status read_grid_tasks(const cli::ParsedOptions& options, JobRequest& request,
@@ -109,7 +94,7 @@ Status read_grid_tasks(const cli::ParsedOptions& options, JobRequest& request,
     return safe;
   for (const std::string& name : parameter_names(stored))
     if (Status fixed = refuse_shared_placeholder(options, name, faulty); !fixed.ok()) return fixed;
-  warn_of_unused_parameters(stored, request);
+  warn_of_placeholders(whole.value(), request.job.spec, request.warnings);
 
   faulty = "array";
   const TaskRange all{TaskId{0}, TaskId{count_points(stored) - 1}};

@@ -148,3 +148,38 @@ def test_a_header_that_looks_like_a_title_is_named(run, content):
 def test_a_possible_thousands_separator_is_reported(run):
     done = run("run", "--dry-run", "--grid-file", "-", "--", "echo", "{lr}", "{n}", input=b"lr;n\n0,1;10.000\n")
     assert b"'n' may have thousands separators" in done.stderr
+
+
+@pytest.mark.parametrize("axis, command, advice", [
+    ("v=[64,64],[128,128]", "{v}", r"write 'v=[64\,64],[128\,128]'"), ("v=range(1,4)", "{v}", r"'v=range(1\,4)'"),
+    ("v=1e-5:1e-2:10", "{v}", "has only one value"), ("v=--amp,", "{v}", "write {v?}"),
+    ("v=1", "{v}/{seed}.pt", "add --grid seed=VALUES"), ("LR=1", "--lr={lr}", "Did you mean {LR}?")])
+def test_a_grid_that_is_probably_a_mistake_gets_the_right_spelling(run, axis, command, advice):
+    done = run("run", "--dry-run", "--grid", axis, "--", "echo", command, text=True)
+    assert done.returncode == 0 and advice in done.stderr
+
+
+@pytest.mark.parametrize("axis, command", [
+    (r"v=[1\,2],[3]", "{v}"), ("v=1:1", "{v}"), ("v=--amp,", "{v?}"), ("v=1", "{v} ${HOME} {1..3} {} {print}"),
+    ("v=1", "print(f'{x}', {v})")])
+def test_a_grid_that_means_what_it_says_gets_no_warning(run, axis, command):
+    assert run("run", "--dry-run", "--grid", axis, "--", "echo", command, text=True).stderr == ""
+
+
+def test_an_optional_placeholder_leaves_out_an_empty_argument(run):
+    tasks = plan(run, "--grid", "v=a b,", command=["echo", "{v?}", "x{v?}", "{v}", "{w?}"])
+    assert [task["command"][1:] for task in tasks] == [["a b", "xa b", "a b", "{w?}"], ["x", "", "{w?}"]]
+    tasks = plan(run, "--grid", "v=a b,", command=["sh", "-c", """printf '%s|' {v?} "{v?}" '{v?}' end"""])
+    assert [run.command(*task["command"]).stdout for task in tasks] == [b"a b|a b|a b|end|", b"||end|"]
+    done = run("run", "--dry-run", "--grid", "v=true,", "--", "{v?}")
+    assert done.returncode == 2 and b"command is empty" in done.stderr
+
+
+@pytest.mark.parametrize("content, values, warning", [
+    (b'v\n""\nmixup\n', ["", "mixup"], "write {v?}"), (b",v\n0,\n1,mixup\n", ["", "mixup"], "write {v?}"),
+    (b"v,n\na,1\n,\nb,2\n", ["a", "b"], 'line 3 has only empty cells. Such rows were skipped. To keep one, write ""'),
+    (b'{"v": [1, 2]}', ["[1, 2]"], "it is one task")])
+def test_no_row_of_a_file_is_dropped_silently(run, content, values, warning):
+    done = run("run", "--dry-run", "--json", "--grid-file", "-", "--", "echo", "{v}", input=content, check=True)
+    assert [task["values"]["v"] for task in json.loads(done.stdout)["tasks"]] == values
+    assert warning in done.stderr.decode()

@@ -20,6 +20,18 @@ def test_an_array_of_gangs_needs_new_peers(gpl, old):  # noqa: F811
         ok(first, "wait", ok(first, *SWEEP).strip())
 
 
+def test_an_optional_placeholder_never_reaches_an_old_keeper(gpl, old):  # noqa: F811
+    grid = ["run", "--grid", "v=a,", "--", "echo", "{v?}", "end"]
+    with cluster_of(gpl, [old] * 2) as (first, second):
+        upgrade(first, gpl)
+        eventually(lambda: b"Upgrade gpl on lab2" in first(*grid).stderr)
+        install(second, gpl)
+        assert b"does not know {NAME?}" in second(*grid).stderr
+        upgrade(second, gpl)
+        eventually(lambda: level_of(first) > 4)
+        assert "{v?}" not in ok(first, *grid)
+
+
 def test_an_old_client_waits_for_an_array_of_gangs_but_cannot_attach(gpl, old):  # noqa: F811
     with cluster_of(gpl, [gpl] * 2) as (first, _):
         job = ok(first, *SWEEP).strip()

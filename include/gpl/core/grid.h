@@ -56,8 +56,12 @@ std::string format_values(const GridValues& values);
 /// The variable that holds a parameter: GPL_GRID_BATCH_SIZE for `batch-size`.
 std::string grid_variable(std::string_view name);
 
-/// Whether the text contains `{name}`, other than in `${name}`.
+/// Whether the text contains `{name}` or `{name?}`, other than after `$`.
 bool has_placeholder(std::string_view text, std::string_view name);
+/// Earlier keepers would pass `{name?}` on as text.
+inline constexpr FeatureLevel optional_placeholder_level = 5;
+/// Whether the job is a grid that uses `{name?}`.
+bool has_optional_placeholder(const JobDescription& job);
 /// The limit for a command, and for the variables, with their values. It is more than execve takes.
 inline constexpr std::size_t max_filled_bytes = std::size_t{8} << 20U;
 /// An upper bound for the length that `with_values` returns.
@@ -66,6 +70,7 @@ std::size_t filled_bytes(std::string_view text, const GridValues& values);
 std::string with_values(std::string_view text, const GridValues& values);
 
 /// Replaces the placeholders in a command. In the script of `sh -c`, a value is quoted as needed.
+/// An argument that is only `{name?}` is left out if the value is empty.
 /// Code::invalid if a value could be run as code and cannot be quoted.
 Result<std::vector<std::string>> task_command(std::vector<std::string> command,
                                               const GridValues& values);

@@ -34,6 +34,7 @@
 #include "gpl/client/status_table.h"
 #include "gpl/client/taken_files.h"
 #include "gpl/client/upload_check.h"
+#include "gpl/core/grid.h"
 #include "gpl/core/job_kind.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
@@ -423,6 +424,10 @@ Status Submission::take_editable_sources(const Voice& voice) {
 }
 
 Status Submission::bring_tree(Session& session, const Voice& voice) {
+  if (session.level() < optional_placeholder_level && has_optional_placeholder(request_.job))
+    return Error{Code::unsupported,
+                 "the peer runs gpl " + session.peer_version() +
+                     ", which does not know {NAME?}. Upgrade it to " GPL_VERSION};
   // No gigabytes are sent for a refusal.
   const Requirement& needs = request_.job.requirement;
   const bool is_native = needs.python && !request_.python_is_settled && !needs.python->arch.empty();

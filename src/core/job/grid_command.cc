@@ -18,17 +18,34 @@ enum class ArgumentKind {
   sed_script,
 };
 
-bool is_placeholder_at(std::string_view text, std::size_t at, std::string_view name) {
+bool is_placeholder_at(std::string_view text, std::size_t at, std::string_view name,
+                       bool is_optional) {
   TextCursor cursor(text.substr(at));
-  return cursor.take('{') && cursor.take(name) && cursor.take('}') &&
-         (at == 0 || text[at - 1] != '$');
+  return cursor.take('{') && cursor.take(name) && cursor.take(is_optional ? "?}" : "}") &&
+         (at == 0 || text[at - 1] != '$') && !(is_optional && name.empty());
 }
 
-const GridValue* value_at(std::string_view text, std::size_t at, const GridValues& values) {
-  if (text[at] != '{') return nullptr;
-  for (const GridValue& value : values)
-    if (is_placeholder_at(text, at, value.name)) return &value;
-  return nullptr;
+bool has_placeholder_form(std::string_view text, std::string_view name, bool is_optional) {
+  for (std::size_t at = text.find('{'); at != std::string_view::npos; at = text.find('{', at + 1))
+    if (is_placeholder_at(text, at, name, is_optional)) return true;
+  return false;
+}
+
+struct Placeholder {
+  const GridValue* value = nullptr;  ///< null: there is none
+  bool is_optional = false;
+
+  std::size_t size() const { return value->name.size() + (is_optional ? 3 : 2); }
+  bool is_omitted() const { return is_optional && value->text.empty(); }
+};
+
+/// A name may end with a question mark, so the plain form takes precedence.
+Placeholder placeholder_at(std::string_view text, std::size_t at, const GridValues& values) {
+  if (at >= text.size() || text[at] != '{') return {};
+  for (const bool is_optional : {false, true})
+    for (const GridValue& value : values)
+      if (is_placeholder_at(text, at, value.name, is_optional)) return {&value, is_optional};
+  return {};
 }
 
 bool has_only_punctuation(std::string_view text, std::string_view allowed) {
@@ -252,14 +269,22 @@ std::string fill_script(std::string_view script, const GridValues& values) {
   const bool may_quote =
       script.find("<<") == std::string_view::npos && script.find("((") == std::string_view::npos;
   for (std::size_t at = 0; at < script.size();) {
-    const GridValue* value = value_at(script, at, values);
+    const Placeholder placeholder = placeholder_at(script, at, values);
+    const GridValue* value = placeholder.value;
     if (value == nullptr) {
       const std::size_t length = quoting.advance(script, at);
       filled += script.substr(at, length);
       at += length;
       continue;
     }
-    at += value->name.size() + 2;
+    at += placeholder.size();
+    const std::string variable = grid_variable(value->name);
+    // An unquoted expansion of nothing is no argument, and does not join its neighbours.
+    if (placeholder.is_omitted()) {
+      filled += quoting.is_unquoted() ? "${" + variable + "}" : quoting.reference(variable);
+      if (assigned.insert(variable).second) assignments += variable + "=; ";
+      continue;
+    }
     // In `echo {n}>file`, a number would select the descriptor to redirect.
     const bool precedes_redirection =
         at < script.size() && (script[at] == '<' || script[at] == '>') &&
@@ -273,7 +298,6 @@ std::string fill_script(std::string_view script, const GridValues& values) {
         continue;
       }
     }
-    const std::string variable = grid_variable(value->name);
     filled += quoting.reference(variable);
     if (!assigned.insert(variable).second) continue;
     assignments += variable + "='";
@@ -308,17 +332,25 @@ Status check_value_in(const std::string& argument, ArgumentKind kind, const Grid
 }  // namespace
 
 bool has_placeholder(std::string_view text, std::string_view name) {
-  for (std::size_t at = text.find('{'); at != std::string_view::npos; at = text.find('{', at + 1))
-    if (is_placeholder_at(text, at, name)) return true;
-  return false;
+  return has_placeholder_form(text, name, false) || has_placeholder_form(text, name, true);
+}
+
+bool has_optional_placeholder(const JobDescription& job) {
+  const Grid* grid = grid_of(job);
+  if (grid == nullptr) return false;
+  std::string text = joined(job.spec.command, " ");
+  for (const EnvironmentVariable& variable : job.spec.env) text += " " + variable.value;
+  return std::ranges::any_of(parameter_names(*grid), [&](const std::string& name) {
+    return has_placeholder_form(text, name, true);
+  });
 }
 
 std::string with_values(std::string_view text, const GridValues& values) {
   std::string filled;
   for (std::size_t at = 0; at < text.size(); ++at) {
-    if (const GridValue* value = value_at(text, at, values)) {
-      filled += value->text;
-      at += value->name.size() + 1;
+    if (const Placeholder found = placeholder_at(text, at, values); found.value != nullptr) {
+      filled += found.value->text;
+      at += found.size() - 1;
     } else {
       filled += text[at];
     }
@@ -329,7 +361,8 @@ std::string with_values(std::string_view text, const GridValues& values) {
 std::size_t filled_bytes(std::string_view text, const GridValues& values) {
   std::size_t bytes = text.size();
   for (std::size_t at = 0; at < text.size(); ++at)
-    if (const GridValue* value = value_at(text, at, values)) bytes += value->text.size();
+    if (const GridValue* value = placeholder_at(text, at, values).value)
+      bytes += value->text.size();
   return bytes;
 }
 
@@ -340,6 +373,11 @@ Result<std::vector<std::string>> task_command(std::vector<std::string> command,
   if (bytes > max_filled_bytes)
     return Error{Code::invalid, "with its values, the command is longer than " +
                                     format_memory_size(max_filled_bytes)};
+  std::erase_if(command, [&](const std::string& argument) {
+    const Placeholder found = placeholder_at(argument, 0, values);
+    return found.is_omitted() && found.size() == argument.size();
+  });
+  if (command.empty()) return Error{Code::invalid, "with its values, the command is empty"};
   const std::vector<ArgumentKind> kinds = classify_arguments(command, values);
   for (std::size_t i = 0; i < command.size(); ++i) {
     for (const GridValue& value : values)

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "gpl/core/grid.h"
 #include "gpl/core/job_kind.h"
 #include "gpl/core/levels.h"
 #include "gpl/core/text.h"
@@ -12,7 +13,9 @@ namespace gpl {
 
 FeatureLevel feature_level_of(const Command& command) { return levels::of(command); }
 FeatureLevel required_level(const JobDescription& job) {
-  return std::max(levels::required(job), required_level(kind_of(job)));
+  return std::max(
+      {levels::required(job), required_level(kind_of(job)),
+       has_optional_placeholder(job) ? optional_placeholder_level : first_feature_level});
 }
 
 FeatureLevel supported_level(const ClusterState& state) {
