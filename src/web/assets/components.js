@@ -9,7 +9,8 @@ import {shellCommand} from "./text.js";
 const TONES = Object.entries({
   good: ["free", "up", "succeeded", "serving", "ready", "active"],
   busy: ["running", "starting"],
-  warning: ["queued", "waiting", "held", "blocked", "paused", "unready", "draining", "drained", "closed", "busy"],
+  warning: ["queued", "waiting", "held", "blocked", "paused", "unready", "draining", "drained", "closed", "busy",
+    "reserved"],
   bad: ["failed", "failing", "lost", "timed out", "unreachable", "unusable", "faulty", "unavailable", "given up"],
 });
 

@@ -17,7 +17,7 @@ export function gpuView(scope, peer, device) {
     /** @type {[string, import("./types.js").GpuQuantity, (value: number?) => string, number][]} */
     const quantities = [
       ["Utilization", "utilization_percent", percent, 100],
-      ["Memory", "memory_used_bytes", bytes, gpu.memory_bytes || 0],
+      ["Memory used", "memory_used_bytes", bytes, gpu.memory_bytes || 0],
       ["Temperature", "temperature_celsius", celsius, 100],
       ["Power", "power_watts", watts, 10],
     ];

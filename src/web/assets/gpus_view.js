@@ -5,7 +5,7 @@ import {
 import {cluster} from "./connection.js";
 import {h} from "./dom.js";
 import {bytesOf, celsius, counted, date, duration, percent, UNKNOWN, watts} from "./format.js";
-import {occupancy, spanChoice, spanName, spanSeconds} from "./gpu_parts.js";
+import {occupancy, spanChoice, spanName, spanSeconds, stateOf} from "./gpu_parts.js";
 import {meter, sparkline} from "./graphics.js";
 import {parameter, withQuery} from "./route.js";
 
@@ -21,12 +21,13 @@ const labelsOf = (peer) => Object.entries(peer.labels).map((pair) => pair.join("
 
 /** @param {Gpu[]} gpus @param {import("./types.js").Counts?} counts */
 function summary(gpus, counts) {
-  const [free, held, busy] = ["free", "held", "busy"].map((state) => gpus.filter((gpu) => gpu.state === state).length);
-  const unavailable = gpus.length - free - held - busy;
-  const others = [`${held} held`, busy && `${busy} busy`, unavailable && `${unavailable} unavailable`];
+  const [free, held, busy, reserved] = ["free", "held", "busy", "reserved"]
+    .map((state) => gpus.filter((gpu) => stateOf(gpu) === state).length);
+  const others = Object.entries({held, busy, reserved, unavailable: gpus.length - free - held - busy - reserved})
+    .filter(([, count]) => count).map(([state, count]) => `${count} ${state}`);
   const loads = gpus.map((gpu) => gpu.utilization_percent).filter((load) => load !== null).map(Number);
   return h("div.tiles", {},
-    tile("Free", `${free} of ${gpus.length}`, others.filter(Boolean).join(", ")),
+    tile("Free", `${free} of ${gpus.length}`, others.join(", ")),
     tile("Utilization", percent(loads.length ? loads.reduce((sum, load) => sum + load) / loads.length : null),
       loads.length ? `mean of ${counted(loads.length, "GPU")}` : "no readings"),
     tile("Held and idle", loads.length ? gpus.filter(isIdle).length : UNKNOWN, "not computing"),
@@ -51,8 +52,8 @@ function gpuRow(gpu) {
 
 /** @param {import("./types.js").Reservation} rule */
 function reservationNote(rule) {
-  return note(`${rule.device ? `${rule.device} is reserved` : "Reserved"} for `,
-    rule.maintenance ? "maintenance" : rule.for.join(", "), ` from ${date(rule.from_ms)}`,
+  return warning(`${rule.device ? `${rule.device} is reserved` : "Reserved"} for `,
+    rule.maintenance ? "maintenance" : rule.for.join(", "), rule.from_ms > Date.now() && ` from ${date(rule.from_ms)}`,
     rule.until_ms ? ` until ${date(rule.until_ms)}` : "", rule.reason ? ` (${rule.reason}).` : ".");
 }
 
@@ -60,12 +61,13 @@ function reservationNote(rule) {
 function machineCard({peer, gpus}) {
   const waiting = peer.awaits_gpus ? "Waiting for the driver to list this machine's GPUs." : null;
   const problems = new Set([peer.closed, waiting, ...gpus.map((gpu) => gpu.problem)].filter(Boolean));
-  const columns = ["GPU", "Held by", "Utilization", "Memory", "Temp.", "Power", `Load, last ${spanName()}`];
+  const columns = ["GPU", "Held by", "Utilization", "Memory used", "Temp.", "Power", `Load, last ${spanName()}`];
   return h("section.card.machine", {key: peer.id},
     h("div.heading", {}, h("h2", {}, peer.peer), peer.state !== "up" && badge(peer.state),
       labelsOf(peer).map((label) => h("code.label", {}, label)),
       h("span.muted.trailing", {}, gpus.length || peer.awaits_gpus ? "" : "No GPUs · ",
-        `${peer.cpus_held} / ${peer.cpus} CPUs and ${bytesOf(peer.memory_held_bytes, peer.memory_bytes)} reserved`)),
+        `Reserved by jobs: ${peer.cpus_held} / ${counted(peer.cpus, "CPU")}, `,
+        `${bytesOf(peer.memory_held_bytes, peer.memory_bytes)} RAM`)),
     [...problems].map((problem) => warning(problem)),
     peer.drain_deadlines.map(({device, at_ms, by}) =>
       note(`${by} has drained ${device || "this machine"}. Its deadline is ${date(at_ms)}.`)),
@@ -86,7 +88,7 @@ function matchingMachines(peers, gpus) {
   return peers.flatMap((peer) => {
     const fields = [peer.peer, labelsOf(peer)];
     const own = gpus.filter((gpu) => gpu.peer_id === peer.id)
-      .filter((gpu) => !state || (state === "idle" ? isIdle(gpu) : gpu.state === state))
+      .filter((gpu) => !state || (state === "idle" ? isIdle(gpu) : stateOf(gpu) === state))
       .filter((gpu) => matches([fields, gpu.device, gpu.name, gpu.holders.map((by) => [by.job, by.title, by.user])]));
     return own.length || (!state && matches(fields)) ? [{peer, gpus: own}] : [];
   }).sort((a, b) => Number(!a.gpus.length) - Number(!b.gpus.length));

@@ -17,7 +17,8 @@
  *   since_ms: number?, idle_ms: number?}} Holder
  * @typedef {Record<GpuQuantity, number?> & {peer: string, peer_id: string, device: string, name: string?,
  *   memory_bytes: number?, state: string, problem: string?, problems: string[], holders: Holder[],
- *   withdrawn: string?, busy: boolean, outside_bytes: number?, history: Record<GpuQuantity, (number | null)[]>}} Gpu
+ *   withdrawn: string?, busy: boolean, outside_bytes: number?, reserved_for: string[],
+ *   history: Record<GpuQuantity, (number | null)[]>}} Gpu
  * @typedef {{now_ms: number, span_ms: number, gpus: Gpu[]}} Gpus
  */
 

@@ -8,7 +8,7 @@ import {withQuery} from "./route.js";
 /** @typedef {import("./types.js").Person} Person */
 
 const COLUMNS =
-  ["Person", "GPU-hours", "CPU-hours", "Recent use", "GPUs held", "CPUs held", "Memory held", "Share", "Queued jobs"];
+  ["Person", "GPU-hours", "CPU-hours", "Recent use", "GPUs held", "CPUs held", "RAM reserved", "Share", "Queued jobs"];
 
 /** @param {Person} person @param {keyof import("./types.js").Amounts} resource */
 function currentUse(person, resource) {
