@@ -13,7 +13,15 @@ const MAX_EXPLAINED_MACHINES = 12;
 export const isActive = (job) => job.category === "running" || job.category === "waiting";
 
 /** @param {Job} job */
-export const jobBadge = (job) => badge(job.service && isActive(job) ? job.service.state : job.category, job.state_text);
+export const hasFailedTasks = (job) => job.category === "failed" && !job.service && job.failed_tasks.length > 0;
+
+/** @param {Job} job */
+export const jobBadge = (job) => badge(job.service && isActive(job) ? job.service.state : job.category,
+  hasFailedTasks(job) ? `${job.failed} of ${job.tasks} tasks failed` : job.state_text);
+
+/** @param {Job} job @param {number} task */
+export const failureBadge = (job, task) =>
+  job.failed_tasks.some(({first, last}) => first <= task && task <= last) && badge("failed");
 
 /** @param {Job} job */
 export const userLink = (job) => h("a", {href: withQuery("#/jobs", {user: job.user})}, job.user_text || job.user);

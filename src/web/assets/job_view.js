@@ -4,7 +4,9 @@ import {badge, card, commands, facts, heading, loaded, note, placeholder, table,
 import {h} from "./dom.js";
 import {bytes, counted, date, duration} from "./format.js";
 import {gridTasks} from "./grid_tasks.js";
-import {explanation, isActive, jobBadge, placement, serviceStatus, taskBar, userLink} from "./job_parts.js";
+import {
+  explanation, failureBadge, hasFailedTasks, isActive, jobBadge, placement, serviceStatus, taskBar, userLink,
+} from "./job_parts.js";
 import {resourcesCard} from "./job_resources.js";
 import {LiveLog} from "./live_log.js";
 import {parameter, routeWith, setParameters, withQuery} from "./route.js";
@@ -40,19 +42,19 @@ function overview(job) {
     job.readable && commands(
       isActive(job) ? ["logs", "-f", target(job)] : ["logs", target(job)],
       job.state === "held" && ["release", job.job],
-      [isActive(job) ? "cancel" : "rerun", job.job]));
+      hasFailedTasks(job) ? ["rerun", "--failed", job.job] : [isActive(job) ? "cancel" : "rerun", job.job]));
 }
 
-/** @param {Scope} scope @param {Job} job */
-function taskParameters(scope, job) {
+/** @param {Scope} scope @param {Job} job @param {string} task */
+function taskParameters(scope, job, task) {
   /** @type {{task: number, line: string?}?} */
-  const data = scope.poll(withQuery(`jobs/${job.job}/parameters`, {task: parameter("task")}), 600000).data;
+  const data = scope.poll(withQuery(`jobs/${job.job}/parameters`, {task}), 600000).data;
   return data && h("p.toolbar", {}, `Task ${data.task} gets `, h("code", {}, `GPL_TASK_ID=${data.task}`),
     data.line !== null && [" and the argument ", h("code", {}, data.line)]);
 }
 
-/** @param {Scope} scope @param {Job} job */
-function tasksCard(scope, job) {
+/** @param {Scope} scope @param {Job} job @param {string} task */
+function tasksCard(scope, job, task) {
   const {succeeded, failed, cancelled, under_way: running, waiting} = job;
   return card("Tasks",
     h("div.heading", {}, `${succeeded + failed + cancelled} of ${job.tasks} ended`,
@@ -60,7 +62,7 @@ function tasksCard(scope, job) {
         .map(([state, count]) => count > 0 && badge(state, `${count} ${state}`)),
       h("span.muted.trailing", {}, job.rate_text)),
     taskBar(job),
-    job.kind === "array" && job.readable && (job.has_grid ? gridTasks(scope, job) : taskParameters(scope, job)),
+    job.kind === "array" && job.readable && (job.has_grid ? gridTasks : taskParameters)(scope, job, task),
     job.failed_tasks.length > 0 && h("p.toolbar", {}, "Failed:",
       job.failed_tasks.slice(0, MAX_FAILED_RANGES).map(({first, last}) =>
         h("a", {href: routeWith({task: first})}, first === last ? `task ${first}` : `tasks ${first}-${last}`)),
@@ -97,8 +99,8 @@ function filesCard(scope, job) {
   return card("Files", loaded(scope.poll(path, isActive(job) ? 10000 : 60000), show));
 }
 
-/** @param {Job} job */
-function taskField({kind, task_range: range}) {
+/** @param {Job} job @param {string} task */
+function taskField({kind, task_range: range}, task) {
   if (!range || range.first === range.last) return null;
   /** @param {Event} event */
   const onchange = (event) => {
@@ -106,8 +108,7 @@ function taskField({kind, task_range: range}) {
     if (input.reportValidity()) setParameters({task: input.value});
   };
   return h("label", {}, kind === "gang" ? "Node " : kind === "service" ? "Replica " : "Task ", h("input",
-    {type: "number", name: "task", min: range.first, max: range.last, value: parameter("task") || range.first,
-      onchange}));
+    {type: "number", name: "task", min: range.first, max: range.last, value: task || range.first, onchange}));
 }
 
 /** @type {import("./scope.js").View} */
@@ -117,13 +118,22 @@ export function jobView(scope, id) {
   let log = null;
   scope.onClose(() => log && log.stop());
 
+  /** @type {string?} Chosen once, so that a later failure does not replace the log that is being read. */
+  let defaultTask = null;
+
   /** @param {Job} job */
-  function logCard(job) {
-    if (!log || log.task !== parameter("task")) {
+  function selectedTask({failed_tasks: failed, service}) {
+    if (defaultTask === null) defaultTask = failed.length && !service ? `${failed[0].first}` : "";
+    return parameter("task") || defaultTask;
+  }
+
+  /** @param {Job} job @param {string} task */
+  function logCard(job, task) {
+    if (!log || log.task !== task) {
       if (log) log.stop();
-      log = new LiveLog(job.job, parameter("task"), scope.redraw);
+      log = new LiveLog(job.job, task, scope.redraw);
     }
-    return log.card(taskField(job));
+    return log.card([taskField(job, task), task && failureBadge(job, Number(task))]);
   }
 
   return () => loaded(scope.poll(`jobs/${id}`), (/** @type {Job} */ job) => [
@@ -132,9 +142,9 @@ export function jobView(scope, id) {
     job.category === "waiting" ? card("Why it is waiting", explanation(scope, job)) : job.why && note(job.why),
     overview(job),
     job.service ? card("Service", serviceStatus(job.job, job.service)) :
-      (job.tasks > 1 || job.has_grid) && tasksCard(scope, job),
+      (job.tasks > 1 || job.has_grid) && tasksCard(scope, job, selectedTask(job)),
     dependenciesCard(scope, job),
-    job.readable ? logCard(job) :
+    job.readable ? logCard(job, selectedTask(job)) :
       placeholder("No permission", note("Your key can list this job, but cannot read its log or files.")),
     job.started_ms !== null && [resourcesCard(scope, charts, job), job.readable && filesCard(scope, job)],
   ]);

@@ -82,7 +82,7 @@ export class LiveLog {
       h("div.heading", {}, h("h2", {}, "Log"), controls,
         h("span.muted.trailing", {}, !hasEnded && !error && (this.isFollowing ? "Following" : "Paused")),
         this.hasNewOutput && h("span.badge.busy", {}, "new output"),
-        !isEmpty && h("button", {onclick: () => this.follow()}, "Go to end")),
+        !this.isFollowing && h("button", {onclick: () => this.follow()}, "Go to end")),
       problem && warning(problem),
       isEmpty && !problem && note(!data ? "Loading…" : hasEnded ? "No output." : "No output yet."),
       this.element);
