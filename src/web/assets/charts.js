@@ -15,19 +15,39 @@ export const MAX_SERIES = SERIES_COLORS.length;
 /** @param {string} name */
 const color = (name) => getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim();
 
-/** @param {Series} series @param {number} index @param {Series[]} all */
-function dataset({name, startMs, stepMs, values}, index, all) {
-  const borderColor = color(SERIES_COLORS[index]);
-  /** @param {number} at */
-  const isKnown = (at) => typeof values[at] === "number";
-  return {
-    label: printable(name), data: values.map((y, at) => ({x: startMs + at * stepMs, y})),
-    borderColor, backgroundColor: `${borderColor}22`, borderWidth: 1.5, fill: all.length === 1, clip: 4,
-    borderDash: index ? [2 * index, 2] : [],
-    // A value without neighbors has no line.
-    pointRadius: values.map((_, at) => isKnown(at - 1) || isKnown(at + 1) ? 0 : 2),
-  };
+/** @param {number} index */
+const lineStyle = (index) =>
+  ({borderColor: color(SERIES_COLORS[index]), borderWidth: 1.5, borderDash: index ? [2 * index, 2] : []});
+
+/**
+ * A sample of a series' line.
+ * @param {number} index
+ */
+export function seriesKey(index) {
+  const {borderColor, borderDash} = lineStyle(index);
+  return h("svg.key", {"aria-hidden": "true"},
+    h("path", {d: "M0,5H24", stroke: borderColor, "stroke-dasharray": borderDash.join(" ") || null}));
 }
+
+/**
+ * The legend that the charts of a view share.
+ * @param {string[]} names By series.
+ */
+export const legend = (names) =>
+  h("div.toolbar.legend", {}, names.map((name, index) => h("span", {}, seriesKey(index), name)));
+
+/**
+ * A value without neighbors has no line, so it is drawn as a dot.
+ * @param {unknown[]} values
+ */
+const pointRadii = (values) =>
+  values.map((_, at) => typeof values[at - 1] === "number" || typeof values[at + 1] === "number" ? 0 : 2);
+
+/** @param {Series} series @param {number} index @param {Series[]} all */
+const dataset = ({name, startMs, stepMs, values}, index, all) => ({
+  label: printable(name), data: values.map((y, at) => ({x: startMs + at * stepMs, y})), ...lineStyle(index),
+  backgroundColor: `${color(SERIES_COLORS[index])}22`, fill: all.length === 1, clip: 4, pointRadius: pointRadii(values),
+});
 
 /** @param {Series[]} series @param {Format} format @param {number} top The least upper end of the value axis. */
 function chartOptions(series, format, top) {
@@ -47,7 +67,7 @@ function chartOptions(series, format, top) {
         ticks: {color: text, maxTicksLimit: 6, stepSize, callback: format}},
     },
     plugins: {
-      legend: {display: series.length > 1, labels: {color: text, boxHeight: 1}},
+      legend: {display: false},
       tooltip: {callbacks: {
         title: (/** @type {{parsed: {x: number}}[]} */ items) => items.length ? clock(items[0].parsed.x) : "",
         label: (/** @type {{parsed: {y: number}}} */ item) => format(item.parsed.y),
@@ -92,14 +112,14 @@ export class Charts {
    * A chart with two numeric axes.
    * @param {string} title Identifies the chart.
    * @param {string} axis The name of the horizontal axis.
-   * @param {{name: string, points: object[]}[]} series At most MAX_SERIES. A point is {x, y}, and a null y is a gap.
+   * @param {{name: string, points: {y: unknown}[]}[]} series At most MAX_SERIES. A point is {x, y}; a null y is a gap.
    * @param {boolean} isLogarithmic
    */
   curves(title, axis, series, isLogarithmic) {
     const text = color("muted");
     const canvas = this.draw(title, series.map(({name, points}, index) => ({
-      label: printable(name), data: points, borderColor: color(SERIES_COLORS[index]), borderWidth: 1.5,
-      borderDash: index ? [2 * index, 2] : [], pointRadius: points.length < 20 ? 2 : 0,
+      label: printable(name), data: points, ...lineStyle(index),
+      pointRadius: points.length < 20 ? 2 : pointRadii(points.map(({y}) => y)),
     })), {
       animation: false, maintainAspectRatio: false, interaction: {mode: "nearest", intersect: false},
       scales: {
@@ -109,7 +129,7 @@ export class Charts {
           ticks: {color: text, maxTicksLimit: 6, callback: (/** @type {number} */ y) => `${+y.toPrecision(6)}`}},
       },
       plugins: {
-        legend: {labels: {color: text, boxHeight: 1, boxWidth: 20}},
+        legend: {display: false},
         tooltip: {callbacks: {
           label: (/** @type {{dataset: {label: string}, parsed: {y: number}}} */ item) =>
             `${item.dataset.label}: ${item.parsed.y}`,
@@ -124,9 +144,7 @@ export class Charts {
   draw(title, datasets, options) {
     const chart = this.byTitle.get(title) || createChart();
     this.byTitle.set(title, chart);
-    // Chart.js remembers by object identity which series the user has hidden.
-    const before = chart.data.datasets;
-    chart.data.datasets = datasets.map((each, index) => Object.assign(before[index] || {}, each));
+    chart.data.datasets = datasets;
     chart.options = options;
     chart.update();
     return chart.canvas;

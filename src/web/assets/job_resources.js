@@ -1,5 +1,5 @@
 // Compares a job's resource use with its reservation.
-import {MAX_SERIES} from "./charts.js";
+import {legend, MAX_SERIES} from "./charts.js";
 import {card, loaded, note, tile, warning} from "./components.js";
 import {h} from "./dom.js";
 import {bytes, counted, decimal, duration, percent} from "./format.js";
@@ -33,14 +33,15 @@ function historyCharts(charts, {machines, reserved}) {
     values: machine.history.map((sample) => sample[quantity]),
   }));
   return h("div", {},
+    sampled.length > 1 && legend(sampled.slice(0, MAX_SERIES).map((machine) => machine.peer)),
     h("div.charts", {},
       reserved.gpus && [
         charts.figure("GPU utilization", series("gpu_percent"), percent, 100),
-        charts.figure("Total GPU memory", series("gpu_memory_bytes"), bytes,
+        charts.figure("Total GPU memory used", series("gpu_memory_bytes"), bytes,
           reserved.gpu_memory_bytes && reserved.gpus * reserved.gpu_memory_bytes),
       ],
       charts.figure("CPUs", series("cpu_percent"), (value) => decimal(value / 100), 100 * (reserved.cpus || 1)),
-      charts.figure("Memory", series("memory_bytes"), bytes, reserved.memory_bytes)),
+      charts.figure("Memory used", series("memory_bytes"), bytes, reserved.memory_bytes)),
     sampled.length > MAX_SERIES && note(`The charts show ${MAX_SERIES} of ${sampled.length} machines.`));
 }
 
