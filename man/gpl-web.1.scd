@@ -12,12 +12,16 @@ gpl-web - show a cluster's GPUs, jobs and logs in a browser
 
 *gpl web* serves a read-only web page on 127.0.0.1, prints its URL on standard output, and
 opens it in a browser. The page shows GPUs, the queue, jobs, services, pools and usage. It
-loads nothing from other hosts. The states of GPUs are those of *gpl-status*(1).
+loads nothing from other hosts. The states of GPUs are those of *gpl-status*(1). A card that
+no job holds is also *busy* from 10% utilization, although jobs may start on it, and
+*reserved* during a reservation for people. Neither counts as free.
 
 The button *Compare* opens the table of *gpl-compare*(1), for job numbers, *last* or *all*.
-With a metrics file, it plots up to 12 metrics of up to 6 runs, sampled at 200 points.
+It offers the metrics files that it finds, and reads the first one unless you choose another.
+It plots up to 12 metrics of up to 6 runs, sampled at 200 points.
 
-With _JOB_, the page opens at that job. See JOBS in *gpl*(1).
+With _JOB_, the page opens at that job. See JOBS in *gpl*(1). The log of an array opens at
+its first failed task, if there is one.
 
 The command is an ordinary client, and the page shows only what your key may read. Logs and
 file lists are limited to a job's owner and administrators. An observer can read neither.

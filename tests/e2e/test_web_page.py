@@ -17,6 +17,7 @@ from web_lab import add_pending_pool, add_worker, cancel_allocations, member
 MARKUP = "<img src=x onerror=alert(1)>"
 HOSTILE = MARKUP + "\x1b[2J\u202e"
 ESCAPED = MARKUP + r"\x1b[2J\u202e"
+CURVES = "Chart.getChart(document.querySelector('canvas')).data.datasets.map(each => each.data.map(at => at.y))"
 LOG = "document.querySelector('.log')"
 LOG_IS_AT_END = f"{LOG}.scrollHeight - {LOG}.scrollTop - {LOG}.clientHeight < 2"
 
@@ -110,6 +111,33 @@ def test_a_missing_reading_is_unknown(page):
     page.wait(lambda: page.texts(".gpus td")[1:6] == ["free", "unknown", "1 MiB / 24 GiB", "unknown", "unknown"])
 
 
+def test_reserved_memory_is_distinct_from_used_memory(page):
+    page.wait_for(".machine", "lab1", "Reserved by jobs: ", " CPUs, 1 / ", "Memory used")
+
+
+def test_a_card_with_load_but_no_job_is_not_free(page, lab):
+    lab.node.gpus.set(1, utilization=96)
+    try:
+        page.wait_for(".gpus tr", "cuda:1", "96%", "busy", "no job holds it")
+        assert page.texts(".tile")[0] == "Free0 of 32 held, 1 busy" and page.texts(".gpus .good") == []
+        page.click("Free")
+        page.wait_for(".placeholder", "No GPUs match")
+    finally:
+        lab.node.gpus.set(1, utilization=None)
+
+
+def test_a_card_is_not_free_once_its_reservation_has_started(page, lab):
+    lab.node("peers", "reserve", "lab1", "cuda:1", "--for", "ana", "--reason", MARKUP, check=True)
+    lab.node("peers", "reserve", "lab1", "--for", "bob", "--from", "1d", "--until", "1h", check=True)
+    try:
+        page.wait_for(".machine", f"cuda:1 is reserved for ana ({MARKUP}).", "Reserved for bob from ")
+        page.wait(lambda: page.texts(".gpus td:nth-child(2)")[1] == "reservedfor ana")
+        assert page.texts(".tile")[0] == "Free0 of 32 held, 1 reserved"
+    finally:
+        for number in "1", "2":
+            lab.node("peers", "unreserve", "lab1", number, check=True)
+
+
 def test_a_gpu_has_charts_for_the_chosen_span(page):
     page.click("24h")
     page.wait_for("th", "last 24h")
@@ -141,9 +169,11 @@ def test_a_link_keeps_its_filters_in_a_new_tab_and_has_no_token(page, lab):
 
 def test_an_array_shows_its_progress_and_the_log_of_a_failed_task(page, lab):
     page.visit(f"/jobs/{lab.jobs.array}")
-    page.wait_for(".card", "4 of 4 ended", "3 succeeded", "1 failed")
-    page.click("task 3")
+    page.wait_for(".card", "4 of 4 ended", "3 succeeded", "1 failed", "GPL_TASK_ID=3")
     page.wait(lambda: page.texts(".log") == ["output of 3"])
+    assert page.texts(".heading .badge")[0] == "1 of 4 tasks failed"
+    assert f"gpl rerun --failed {lab.jobs.array}" in page.texts(".command code")
+    assert page.evaluate("document.querySelector('[name=task]').value") == "3"
 
 
 def test_the_printed_url_can_name_a_task(page, lab):
@@ -391,8 +421,27 @@ def test_a_comparison_sorts_plots_and_shows_markup_as_text(lab, page):
     page.click("loss")
     page.wait(lambda: page.texts(".comparison a") == [f"{job}.1", f"{job}.0"])
     page.wait_for("figcaption", MARKUP)
-    curves = "Chart.getChart(document.querySelector('canvas')).data.datasets.map(each => each.data.map(at => at.y))"
-    assert page.evaluate(curves) == [[None, -0.5], [None, -1.5]]
+    assert page.evaluate(CURVES) == [[None, -0.5], [None, -1.5]]
     page.click("Plot")
-    page.wait(lambda: page.evaluate(curves) == [[None, -0.5]])
+    page.wait(lambda: page.evaluate(CURVES) == [[None, -0.5]])
     assert page.texts("main img") == []
+
+
+def test_a_comparison_finds_its_metrics_and_draws_only_curves(lab, page):
+    rows = "step,loss,acc,final\n1,4,,\n1,,0.5,\n2,3,,\n3,NaN,,\n4,1,0.75,9\n"
+    history = json.dumps({"error": [1 / n for n in range(1, 30)]})
+    job = lab.node.submit("--array", "0-2", "--", "sh", "-c", '[ $GPL_TASK_ID != 0 ] && printf %s "$0" > metrics.csv '
+                          '&& echo "$1" > history.json', rows, history)
+    lab.node("wait", job)
+    page.visit(f"/jobs/compare?jobs={job}")
+    page.wait(lambda: page.texts("figcaption") == ["loss", "acc"])
+    assert page.texts(".found [aria-pressed=true]") == ["metrics.csv"]
+    assert page.evaluate(CURVES) == [[4, 3, None, 1]] * 2
+    assert [name.strip() for name in page.texts(".legend span")] == [f"{job}.1", f"{job}.2"]
+    keys = "[...document.querySelectorAll(arguments[0] + ' .key path')].map(each => each.outerHTML)"
+    assert page.evaluate(keys, ".comparison tr:not(:first-child)") == page.evaluate(keys, ".legend")
+    assert "0.75" in page.texts("td.number")
+    page.click("history.json")
+    page.wait(lambda: page.texts("figcaption") == ["error"] and page.texts("td.array"))
+    page.emulate(PHONE)
+    page.wait_until("document.querySelector('td.array').offsetWidth < 200")
