@@ -20,7 +20,7 @@ Without a subcommand, *gpl peers* lists the machines of the cluster with their s
 reserved resources, as *gpl-status*(1) does. With several machines, it also shows each
 one's consensus role (leader, voter or learner), its labels, and the address at which the
 queried peer is connected to it, if any. The role is in the PART column. A narrow
-terminal omits columns, starting with MEMORY. A second table lists any reservations.
+terminal omits columns, starting with the memory. A second table lists any reservations.
 
 ```
 PEER  STATE    PART     ADDRESS        GPUS IN USE  LABELS  VERSION

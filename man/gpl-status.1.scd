@@ -42,7 +42,8 @@ line *copies* of *gpl status* _JOB_ shows how many machines hold a job's logs an
 
 The cluster tolerates no loss if it has one peer, if the second of two peers is down or
 behind, or if only a bare majority of the voters is reachable. Only direct links between
-voters count, not relayed ones. Without a leader, running jobs continue and no job starts.
+voters count, not relayed ones. Without a leader, running jobs continue and no job starts. The
+summary then says how to recover.
 
 A peer that has reached no leader since it started does not know the jobs. The overview then
 says so, and every list of jobs fails, including *--json* and *--quiet*.
@@ -52,7 +53,7 @@ The cluster's ID is unrelated to the key fingerprint that *gpl-key*(1) prints.
 ## The table of peers
 
 CPUS, MEMORY and GPUS IN USE show what jobs have reserved, out of what the peer offers.
-They are not measurements of load. GPUS IN USE also counts these cards, as in
+They are not measurements of load, and a terminal labels MEMORY as RESERVED MEM. GPUS IN USE also counts these cards, as in
 "2/3 cuda (1 faulty)":
 
 - *busy*: programs outside gpl hold more than half of its memory.
@@ -97,10 +98,14 @@ key is shown instead of the name if the client is gpl 0.1.0, or if the job was s
 while the cluster was below feature level 3.
 
 A note after the command gives the reason for a wait or a loss, the progress of an array,
-and the number of output files that *gpl get* can fetch.
+and the number of output files that *gpl get* can fetch. That number includes files that
+*gpl get* has already downloaded.
 
-On a terminal, long commands are shortened, and USER is omitted below 70 columns. If the
-jobs do not fit the height, ended and waiting jobs are omitted before running ones.
+On a terminal, a command that is too long loses the arguments that it shares with similar
+commands in the table, and then its middle. USER and then WHERE are omitted if they leave fewer
+than 16 columns for the commands. If the jobs do not fit the height, ended and waiting jobs are
+omitted before running ones. Running jobs are green, waiting ones yellow and failed ones red,
+unless *NO_COLOR* is set or *TERM* is *dumb*. Output to a pipe has every column, uncut.
 
 *--all* and the filters add the columns SUBMITTED and DIRECTORY, and show the command after a
 job's name. A terminal shows only the last part of the directory. Four or more successful

@@ -11,14 +11,14 @@ gpl-top - show GPU load, machines and jobs, updated every second
 # DESCRIPTION
 
 *gpl top* shows a table of GPUs, then the screen of *gpl-status*(1) with the numbers of jobs
-that wait, and that were submitted and ended in the last minute. It updates every second. Press *q*
-or Ctrl-C to quit. If standard output is not a terminal, everything is printed once.
+that wait, and that were submitted and ended in the last minute. It updates every second. If standard
+output is not a terminal, or *TERM* is *dumb*, everything is printed once.
 
 Running jobs come first in the job table. With _JOB_, that table shows only the named jobs.
 See JOBS in *gpl*(1).
 
 ```
-GPU          MODEL     UTIL             MEMORY       JOB
+GPU          MODEL     UTIL                  MEMORY  JOB
 lab1 cuda:0  RTX 4090  ########..  83%  21.4/24 GiB  15 llm (ana)
 lab2 cuda:0  RTX 4090  ..........   0%   0.4/24 GiB  12 train (bob), idle 3m
 lab2 cuda:1  RTX 4090  ..........   0%   0.0/24 GiB  free
@@ -40,8 +40,36 @@ way, and neither does a Python interpreter that keeps getting calls.
 first two are printed below the table.
 
 *idle* marks a job whose GPU has stayed at 2% or less for the worker's *gpu_idle_after*; see
-*gpl.toml*(5). The table takes at most half of the screen. If it does not fit, faulty and
-unavailable GPUs come first, then idle ones, then the other held ones.
+*gpl.toml*(5).
+
+On a terminal, the jobs get at least half of the rows if they need them. The table of peers is
+omitted first, and then GPUs. Faulty and unavailable GPUs stay longest, then idle ones, then the
+other held ones. Utilization is green from 50%, and yellow from 5%. *NO_COLOR* turns colours off.
+
+# KEYS
+
+*Up*, *Down*, *k*, *j*
+	Select the previous or next job, or scroll by a line.
+
+*PgUp*, *PgDn*, *b*, *Space*
+	Move by a screen.
+
+*Home*, *End*, *g*, *G*
+	Move to the start or the end.
+
+*Enter*
+	Show the end of the selected job's log, and follow it. Scrolling up pauses it, and *End*
+	resumes. It starts with the last 256 KiB of each stream, which an array's tasks share. It keeps
+	5,000 lines of up to 2,000 bytes, without their colours. *gpl-logs*(1) prints the whole log.
+
+*Tab*
+	Show the complete tables of GPUs and peers, or return to the jobs.
+
+*q*, *Esc*
+	Return to the jobs. There, *q* quits.
+
+*Ctrl-C*
+	Quit.
 
 # MEASUREMENTS
 
@@ -90,4 +118,4 @@ gpl top train
 
 # SEE ALSO
 
-*gpl-status*(1), *gpl-web*(1), *gpl-metrics*(1), *gpl-peers*(1)
+*gpl-status*(1), *gpl-logs*(1), *gpl-web*(1), *gpl-metrics*(1), *gpl-peers*(1)

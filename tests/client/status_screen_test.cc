@@ -13,6 +13,7 @@
 #include "gpl/client/job_words.h"
 #include "gpl/client/status_table.h"
 #include "gpl/client/text_table.h"
+#include "gpl/client/top_view.h"
 #include "gpl/core/text.h"
 #include "gpl/wire/status_fields.h"
 
@@ -242,19 +243,19 @@ TEST_CASE("the GPU table shows each card's load and holder, and unknown values a
   load.peers[0].gpus = {{"cuda:1", {0, 400U << 20U}, {}}, {"cuda:2", {83}, {}}};
   load.peers[0].idle = {{JobId{12}, "cuda:1", seconds(180)}};
   CHECK(format_gpu_table(list_gpus(status, load), {now, 80}) ==
-        "GPU          MODEL  UTIL             MEMORY       JOB\n"
-        "lab1 cuda:0  A100   ?                ?            free\n"
+        "GPU          MODEL  UTIL                  MEMORY  JOB\n"
+        "lab1 cuda:0  A100   ?                          ?  free\n"
         "lab1 cuda:1  A100   ..........   0%   0.4/40 GiB  12 train (ana), idle 3m\n"
-        "lab1 cuda:2  A100   ########..  83%  ?            job 13, 8.0 GiB share\n"
-        "lab1 cuda:3  A100   ?                ?            unusable\n"
-        "lab2 cuda:0  A100   ?                ?            unreachable\n");
+        "lab1 cuda:2  A100   ########..  83%            ?  job 13, 8.0 GiB share\n"
+        "lab1 cuda:3  A100   ?                          ?  unusable\n"
+        "lab2 cuda:0  A100   ?                          ?  unreachable\n");
 
   SUBCASE("a small screen keeps the idle flag, and escapes the name") {
     status.active[0].name = "\x1b[2J a very long name";
-    CHECK(format_gpu_table(list_gpus(status, load), {now, 58, 6}) ==
-          "GPU          UTIL  MEMORY       JOB\n"
-          "lab1 cuda:1    0%   0.4/40 GiB  12 \\u001b[… (ana), idle 3m\n"
-          "... and 4 more, 1 of them free (gpl top | less)\n");
+    CHECK(format_gpu_table(list_gpus(status, load), {now, 58, 3}) ==
+          "GPU          UTIL       MEMORY  JOB\n"
+          "lab1 cuda:1    0%   0.4/40 GiB  12 \\u0…name (ana), idle 3m\n"
+          "... and 4 more, 1 of them free (press Tab)\n");
   }
 }
 
@@ -286,6 +287,67 @@ TEST_CASE("a faulty, unavailable, drained or busy card is not shown as free") {
   const std::string peers = peers_text(status.peers, unlimited);
   CHECK(occurrences(peers, "0/4 cuda (1 busy, 1 drained, 1 faulty, 1 unavailable)") == 1);
   CHECK(occurrences(peers, "(cuda:0: GPU is lost)") == 1);
+}
+
+TEST_CASE("top fits every screen, and the selected job is always visible") {
+  wire::ClusterStatus status = busy_cluster();
+  for (std::uint64_t id = 1; id <= 40; ++id)
+    status.active.push_back(make_job(id, JobState::queued));
+  for (std::size_t height = 0; height <= 30; ++height)
+    for (const std::size_t width : {1U, 30U, 80U}) {
+      JobsView view;
+      for (const Key key : {Key::down, Key::page_down, Key::end, Key::page_up, Key::home}) {
+        view.press(key);
+        const std::vector<std::string> lines = view.draw(status, {}, "Rates", {now, width, height});
+        REQUIRE(lines.size() <= height);
+        const std::string text = "\n" + joined(lines, "\n");
+        if (height > 0)
+          CHECK(occurrences(text, "\n> " + std::to_string(view.selected()->value)) == 1);
+        if (width == 80) CHECK_MESSAGE(widest_line(text) <= 80, text);
+      }
+    }
+}
+
+TEST_CASE("top's selection stays with its job, and moves to a neighbour when that is gone") {
+  wire::ClusterStatus status = single_machine();
+  for (std::uint64_t id = 1; id <= 3; ++id)
+    status.active.push_back(make_job(id, JobState::running));
+  JobsView view;
+  const auto redraw = [&] {
+    view.draw(status, {}, "Rates", {now, 80, 24});
+    return view.selected().value_or(JobId{}).value;
+  };
+  CHECK(redraw() == 1);
+  view.press(Key::end);
+  status.active.insert(status.active.begin(), make_job(4, JobState::running));
+  CHECK(redraw() == 3);
+  status.active.pop_back();
+  CHECK(redraw() == 2);
+  status.active.clear();
+  CHECK(redraw() == 0);
+}
+
+TEST_CASE("a pager follows new lines only while it is at the end") {
+  std::deque<std::string> lines = {"a", "b", "c", "d"};
+  Pager pager(true);
+  const auto shown = [&](std::size_t dropped) {
+    return joined(pager.draw(lines, dropped, {now, 4, 2}), "|");
+  };
+  CHECK(shown(0) == "c|d");
+  pager.press(Key::up);
+  CHECK(shown(0) == "b|c");
+  lines.pop_front();
+  lines.emplace_back("folded");
+  CHECK(shown(1) == "b|c");
+  pager.press(Key::end);
+  CHECK(shown(1) == "fold|ed");
+}
+
+TEST_CASE("unknown and incomplete escape sequences are no keys") {
+  std::string_view input = "\x1b[1;5Cj\x1b[6~\x1b[";
+  for (const Key key : {Key::other, Key::down, Key::page_down, Key::other})
+    CHECK(take_key(input) == key);
+  CHECK(input.empty());
 }
 
 }  // TEST_SUITE("status screen")

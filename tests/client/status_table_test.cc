@@ -126,7 +126,7 @@ TEST_CASE("of several machines without a leader the line says what brings one") 
   CHECK(cluster_line(status).find("an administrator must recover") != std::string::npos);
 }
 
-TEST_CASE("of two machines the line tells what each loss does") {
+TEST_CASE("a healthy cluster of two machines gets no recovery advice") {
   wire::ClusterStatus status;
   status.cluster = "7f3a";
   status.leader = "lab1";
@@ -134,8 +134,7 @@ TEST_CASE("of two machines the line tells what each loss does") {
   status.can_lose = 1;
   status.peers = {peer("lab1"), peer("lab2")};
   CHECK(cluster_line(status) ==
-        "Cluster 7f3a: 2 of 2 peers up, leader lab1. The queue is on two machines. If lab1 fails, "
-        "run 'gpl peers recover' on the other.\n");
+        "Cluster 7f3a: 2 of 2 peers up, leader lab1. The queue is on two machines.\n");
 }
 
 TEST_CASE("a peer shows what is held of what it lends") {

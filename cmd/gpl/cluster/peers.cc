@@ -80,7 +80,8 @@ int list_peers(client::Session& session, const ParsedOptions& options) {
       names += printable(peer.view.name) + "\n";
     return print(names);
   }
-  const client::Screen screen{posix::wall_clock(), terminal_width()};
+  const client::Screen screen{
+      .now = posix::wall_clock(), .width = terminal_width(), .has_colour = takes_colour()};
   const auto& peers = status.value().peers;
   return print(client::peers_text(peers, screen, peers.size() > 1, true) +
                format_reservations(status.value()));

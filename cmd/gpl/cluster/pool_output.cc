@@ -25,7 +25,8 @@ std::string format_workers(const wire::PoolSummary& pool) {
 }  // namespace
 
 std::string format_pools(const wire::Pools& list) {
-  client::TextTable table{{"POOL", "ENGINE", "WORKERS", "LIMIT", "LAST EVENT"}, {}};
+  client::TextTable table{
+      {"POOL", "ENGINE", "WORKERS", "LIMIT", "LAST EVENT"}, {}, false, {"LIMIT"}};
   std::string errors;
   for (const wire::PoolSummary& pool : list.pools) {
     const PoolDefinition& definition = pool.record.definition;
@@ -41,7 +42,7 @@ std::string format_pools(const wire::Pools& list) {
     if (pool.record.is_paused)
       errors += "Fix the cause, then run 'gpl pool resume " + definition.name + "'.\n";
   }
-  return client::to_text(table, terminal_width()) + errors;
+  return client::to_text(table, cli::terminal_width(), cli::takes_colour()) + errors;
 }
 
 std::string printable_lines(std::string_view text, std::string_view indent) {

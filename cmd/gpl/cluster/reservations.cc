@@ -169,7 +169,7 @@ std::string format_reservations(const wire::ClusterStatus& status) {
             rule.until ? client::local_time(*rule.until) : "-", printable(rule.by),
             rule.is_maintenance() ? "(maintenance)" : printable(joined(rule.people, ","))},
            rule.reason.empty() ? "" : "(" + printable(rule.reason) + ")"});
-  return table.rows.empty() ? "" : "\n" + client::to_text(table, terminal_width());
+  return table.rows.empty() ? "" : "\n" + client::to_text(table, terminal_width(), takes_colour());
 }
 
 }  // namespace gpl::cmd

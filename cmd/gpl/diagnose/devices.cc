@@ -272,6 +272,7 @@ std::string device_rows(const Inventory& inventory) {
   if (devices.empty()) return "no accelerators\n";
   client::TextTable table;
   table.header = {"DEVICE", "NAME", "MEMORY", "CAPABILITY", "DRIVER", "STATE"};
+  table.numbers = {"MEMORY"};
   for (const Accelerator& device : devices) {
     const std::optional<ComputeCapability>& capability = device.compute_capability;
     const bool is_cuda = device.kind == AcceleratorKind::cuda;
@@ -287,7 +288,7 @@ std::string device_rows(const Inventory& inventory) {
                              memory_cell(slice.memory_bytes, false)}});
     }
   }
-  return client::to_text(table, std::nullopt);
+  return client::to_text(table, terminal_width(), takes_colour());
 }
 
 std::string framework_cell(const PythonEnvironment& environment) {
@@ -308,7 +309,7 @@ std::string environment_rows(const std::vector<PythonEnvironment>& environments)
     table.rows.push_back({{printable(environment.name), or_unknown(environment.python_version),
                            framework_cell(environment)}});
   }
-  return client::to_text(table, std::nullopt);
+  return client::to_text(table, terminal_width(), takes_colour());
 }
 
 std::string problem_line(const ProbeProblem& problem) {

@@ -63,8 +63,8 @@ Exit code: 0 if no check fails, 1 if one does or if --gpus could test no GPU,
 2 for a usage error.
 )";
 
-constexpr std::array<const char*, enumerator_count<Level>> colours = {"\x1b[32m", "\x1b[33m",
-                                                                      "\x1b[31m"};
+constexpr std::array<client::Style, enumerator_count<Level>> level_styles = {
+    client::Style::good, client::Style::warning, client::Style::bad};
 
 std::vector<Finding> check_pools(client::Session& session) {
   std::vector<Finding> found;
@@ -212,7 +212,7 @@ std::string as_text(const std::vector<Finding>& found) {
   for (const Finding& row : found) {
     const std::string level(enumerator_name(row.level));
     const std::string subject = printable(row.subject);
-    text += coloured ? colours[static_cast<std::size_t>(row.level)] + level + "\x1b[0m" : level;
+    text += client::styled(level, level_styles[static_cast<std::size_t>(row.level)], coloured);
     text += std::string(6 - level.size(), ' ') + subject;
     text += std::string(width - client::shown_width(subject) + 2, ' ');
     // Too narrow a terminal for a column of text breaks it by itself.

@@ -6,6 +6,7 @@
 #include "commands.h"
 #include "gpl/artifact/chunk.h"
 #include "gpl/client/text_table.h"
+#include "gpl/core/short_list.h"
 #include "gpl/posix/clock.h"
 #include "gpl/views/json.h"
 
@@ -89,7 +90,7 @@ Json disk_usage_json(const wire::DiskUsage& usage) {
 std::string format_disk_usage(const std::vector<wire::DiskUsage>& machines) {
   client::TextTable table{
       {"MACHINE", "INPUTS", "JOBS", "COPIES", "CACHES", "OTHER", "TOTAL", "FREE"}, {}};
-  client::TextTable homes{{"MACHINE", "HOME OF", "SIZE"}, {}};
+  client::TextTable homes{{"MACHINE", "HOME OF", "SIZE"}, {}, false, {"SIZE"}};
   for (const wire::DiskUsage& usage : machines)
     for (const wire::HomeUsage& home : *usage.homes)
       homes.rows.push_back(
@@ -98,6 +99,7 @@ std::string format_disk_usage(const std::vector<wire::DiskUsage>& machines) {
     if (!homes.rows.empty()) cells.insert(cells.end() - 3, cell);
   };
   add_homes(table.header, "HOMES");
+  table.numbers.assign(table.header.begin() + 1, table.header.end());
   for (const wire::DiskUsage& usage : machines) {
     auto& row = table.rows.emplace_back();
     row = {{printable(usage.peer), format_file_size(usage.inputs_bytes),
@@ -108,10 +110,13 @@ std::string format_disk_usage(const std::vector<wire::DiskUsage>& machines) {
     add_homes(row.cells, format_file_size(wire::homes_bytes(usage)));
   }
   return (homes.rows.empty() ? ""
-                             : client::to_text(homes, terminal_width()) +
+                             : client::to_text(homes, terminal_width(), takes_colour()) +
                                    "'gpl data rm-home PERSON' empties a home.\n\n") +
-         client::to_text(table, terminal_width()) +
-         "INPUTS includes earlier versions and checkpoints. CACHES is the jobs' GPL_CACHE_DIR.\n"
+         client::to_text(table, terminal_width(), takes_colour()) +
+         client::wrapped(
+             "INPUTS includes earlier versions and checkpoints. CACHES is the jobs' GPL_CACHE_DIR.",
+             0, terminal_width().value_or(SIZE_MAX)) +
+         "\n"
          "'gpl data prune' deletes unused inputs and caches.\n"
          "'gpl forget JOB' deletes a job's checkpoint and output files.";
 }
@@ -134,7 +139,8 @@ int list_data(const std::vector<KeptSet>& sets, std::vector<wire::DiskUsage> usa
                                            })},
                           {"disks", list_of(usage, disk_usage_json)}}));
   std::string ids;
-  client::TextTable table{{"ID", "KIND", "SIZE", "USED", "ON", "NAME"}, {}};
+  client::TextTable table{
+      {"ID", "KIND", "SIZE", "USED", "ON", "NAME"}, {}, false, {"SIZE", "USED"}};
   for (const auto& [held, peers, id] : sets) {
     ids += id + "\n";
     table.rows.push_back(
@@ -146,7 +152,7 @@ int list_data(const std::vector<KeptSet>& sets, std::vector<wire::DiskUsage> usa
   if (sets.empty())
     call.voice.say("no data is cached. 'gpl run --data PATH' uploads and caches a path");
   if (call.options.has("quiet")) return print(ids);
-  std::string text = sets.empty() ? "" : client::to_text(table, terminal_width());
+  std::string text = sets.empty() ? "" : client::to_text(table, terminal_width(), takes_colour());
   if (!usage.empty()) text += (text.empty() ? "" : "\n") + format_disk_usage(usage) + "\n";
   return print(text);
 }
@@ -217,7 +223,7 @@ bool change_data(Call& call, const KeptSet& kept) {
   if (!done.ok()) return complain_of_answer(done.error(), *call.session) == 0;
   for (const KeptSet& changed : kept_sets(done.value()))
     call.voice.say(joined({verb == "rm" ? "removed" : verb + "ned", kept.held.set.name, "on",
-                           in_words(changed.peers)},
+                           short_list(changed.peers)},
                           " "));
   const std::vector<std::string>& problems = done.value().problems;
   for (const std::string& problem : std::set(problems.begin(), problems.end()))

@@ -46,6 +46,8 @@ std::uint64_t total_bytes(const std::vector<artifact::Entry>& files) {
 std::string as_table(const std::vector<client::KeptRun>& runs) {
   client::TextTable table;
   table.header = {"JOB", "ENDED", "OUTCOME", "FILES", "SIZE", "COMMAND"};
+  table.last_may_be_cut = true;
+  table.numbers = {"FILES", "SIZE"};
   for (const client::KeptRun& run : runs) {
     const std::string ended = run.ended_ms == 0 ? "-" : client::local_time(Instant{run.ended_ms});
     table.rows.push_back(
@@ -53,7 +55,7 @@ std::string as_table(const std::vector<client::KeptRun>& runs) {
           format_file_size(total_bytes(run.files)),
           printable(run.name.empty() ? shell_words(run.command) : run.name)}});
   }
-  return runs.empty() ? "" : client::to_text(table, std::nullopt);
+  return runs.empty() ? "" : client::to_text(table, terminal_width(), takes_colour());
 }
 
 Json run_json(const client::KeptRun& run) {

@@ -112,7 +112,7 @@ std::string file_listing_json(const FileListing& listing, bool is_source) {
 
 std::string file_listing_table(const FileListing& listing) {
   if (listing.files.empty()) return "";
-  client::TextTable table{{"SIZE", "MODIFIED", "PATH"}, {}};
+  client::TextTable table{{"SIZE", "MODIFIED", "PATH"}, {}, false, {"SIZE"}};
   if (listing.has_tasks) table.header.insert(table.header.begin(), "TASK");
   for (const wire::ResultFile& file : listing.files) {
     std::vector<std::string> cells = {
@@ -124,7 +124,7 @@ std::string file_listing_table(const FileListing& listing) {
                    std::to_string(listing.job.value) + "." + format_task_id(file.task));
     table.rows.push_back({std::move(cells), printable(why_unavailable(file))});
   }
-  return client::to_text(table, std::nullopt);
+  return client::to_text(table, terminal_width(), takes_colour());
 }
 
 int list_job_files(Call& call) {

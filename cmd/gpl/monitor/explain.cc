@@ -43,7 +43,7 @@ int explain_one(Call& call, const wire::JobSummary& job) {
   const std::string start = client::format_start(job, explanation, posix::wall_clock());
   if (!call.options.has("json"))
     return print((call.jobs.size() > 1 ? name_of_job(job.id) + ": " : "") +
-                 client::explanation_words(explanation) +
+                 client::explanation_words(explanation, terminal_width()) +
                  (start.empty() ? "" : "estimated start: " + start + "\n") + format_replicas(job));
   const Requirement requirement = job.description ? job.description->requirement : Requirement();
   return print(views::explanation_json(explanation, requirement));

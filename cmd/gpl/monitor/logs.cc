@@ -57,27 +57,13 @@ std::string logs_fault(const ParsedOptions& options) {
 
 client::LogWish wish_of(const client::ChosenJob& chosen, const Call& call) {
   const ParsedOptions& options = call.options;
-  const auto& [job, tasks] = chosen;
-  client::LogWish wish;
-  wish.job = job.id;
-  wish.tasks = tasks;
+  client::LogWish wish = client::default_log_wish(chosen.job, chosen.tasks, call.jobs.size() > 1);
   wish.follow = options.has("follow");
   wish.tail = number_in<std::size_t>(options.last("tail"));
   wish.is_per_task = options.has("per-task");
   wish.since = since_of(options).value();
   wish.timestamps = options.has("timestamps");
-  wish.names_job = call.jobs.size() > 1;
-  if (job.description) {
-    wish.may_repeat = client::may_repeat_itself(*job.description);
-    wish.targets.source_directory = job.description->spec.folder;
-    wish.targets.of_gang = is_gang(*job.description);
-    if (job.description->spec.calls) wish.only = wire::OutputStream::err;
-  }
   wish.targets.only_rank = options.last("rank");
-  const bool has_replicas =
-      *job.service && job.description && count_tasks(job.description->shape) > 1;
-  wish.targets.tags_tasks =
-      (job.tasks > 1 || has_replicas) && (!tasks || tasks->count() > 1 || wish.names_job);
   if (options.has("stdout")) wish.only = wire::OutputStream::out;
   if (options.has("stderr")) wish.only = wire::OutputStream::err;
   wish.targets.out_closed = (call.closed_stdio >> STDOUT_FILENO & 1U) != 0;

@@ -61,12 +61,14 @@ Usage: gpl status [OPTIONS] [JOB...]
 
 JOB is a job number, a list such as 1-3,8, a job name, 'last' (your newest job)
 or 'all' (all your jobs, including ended ones). The TIME column is the run time,
-or the waiting time of a job that has not started.
+or the waiting time of a job that has not started. A machine's CPUs, memory and
+GPUs are those that jobs have reserved; 'gpl top' shows the measured GPU load.
 )";
 
 /// The line that was typed, and the next prompt, are on it too.
 client::Screen screen() {
   client::Screen screen{posix::wall_clock(), terminal_width()};
+  screen.has_colour = takes_colour();
   if (screen.width) screen.height = std::max(client::terminal_size(STDOUT_FILENO).rows, 3U) - 2;
   return screen;
 }

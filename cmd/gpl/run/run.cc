@@ -221,7 +221,7 @@ int show_explanation(const Result<Explanation>& explanation, const jobspec::JobR
   }
   const int shown = print(asked.options.has("json")
                               ? views::explanation_json(explanation.value(), asked.job.requirement)
-                              : client::explanation_words(explanation.value()));
+                              : client::explanation_words(explanation.value(), terminal_width()));
   if (shown != 0) return shown;
   return explanation.value().verdict == Verdict::fits ? 0 : 1;
 }

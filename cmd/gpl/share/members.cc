@@ -105,7 +105,7 @@ int print_members(Call& call) {
     table.rows.push_back({{member_cell(row.name), row.kind, std::string(enumerator_name(row.role)),
                            member_cell(row.host), member_cell(row.id), state}});
   }
-  return print(client::to_text(table, terminal_width()) + "\n" +
+  return print(client::to_text(table, terminal_width(), takes_colour()) + "\n" +
                (members.you.empty() ? "" : "You are " + printable(members.you) + ". ") +
                (retired ? "The shared key was retired on " +
                               client::local_time(*retired, client::Shown::date) + ".\n"
@@ -145,7 +145,7 @@ int print_audit_trail(Call& call) {
     table.rows.push_back(
         {{client::local_time(event.at, client::Shown::second), member_cell(event.by),
           member_cell(event.action), member_cell(event.subject)}});
-  return print(client::to_text(table, terminal_width()));
+  return print(client::to_text(table, terminal_width(), takes_colour()));
 }
 
 int do_members(Call& call) {

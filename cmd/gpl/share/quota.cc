@@ -121,6 +121,7 @@ int print_quotas(const wire::UsageReport& report, bool as_json) {
       });
   if (has_job_limits)
     table.header.insert(table.header.end(), {"DEFAULT TIME", "MAX TIME", "DEFAULT MEMORY"});
+  table.numbers.assign(table.header.begin() + 1, table.header.end());
   const auto add = [&](const std::string& name, const Quota& quota) {
     const auto count = [](std::uint64_t cap) {
       return cap == no_cap ? "no cap" : std::to_string(cap);
@@ -136,7 +137,7 @@ int print_quotas(const wire::UsageReport& report, bool as_json) {
   };
   add("(default)", report.defaults);
   for (const wire::PersonUsage& each : report.people) add(format_person(each.person), each.quota);
-  return print(client::to_text(table, terminal_width()));
+  return print(client::to_text(table, terminal_width(), takes_colour()));
 }
 
 int run_quota(Call& call) {

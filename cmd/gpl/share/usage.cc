@@ -155,6 +155,7 @@ int run_usage(Call& call) {
   client::TextTable table{{"USER", "GPU-HOURS", "CPU-HOURS", "RECENT", "SHARE", "QUEUED", "GPUS",
                            "CPUS", "MEMORY", "BUSY"},
                           {}};
+  table.numbers.assign(table.header.begin() + 1, table.header.end());
   for (const wire::PersonUsage& each : people)
     table.rows.push_back(
         {{format_person(each.person), format_usage_hours(each.gpu_ms),
@@ -170,7 +171,7 @@ int run_usage(Call& call) {
     table.header.erase(table.header.begin() + 3, table.header.end() - 1);
     for (auto& row : table.rows) row.cells.erase(row.cells.begin() + 3, row.cells.end() - 1);
   }
-  return print(client::to_text(table, terminal_width()));
+  return print(client::to_text(table, terminal_width(), takes_colour()));
 }
 
 }  // namespace

@@ -8,7 +8,7 @@
 
 namespace gpl::client {
 
-/// The table of `gpl top`, in at most half of the screen. Returns "" if there is no GPU.
+/// The table of `gpl top`, within the screen's height. Returns "" if there is no GPU.
 std::string format_gpu_table(std::vector<GpuStatus> gpus, const Screen& screen);
 
 }  // namespace gpl::client

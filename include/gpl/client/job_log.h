@@ -23,6 +23,10 @@ struct LogWish {
   bool is_per_task = false;  ///< `tail` counts for each task, and the lines are ordered by task
 };
 
+/// Selects the streams and tags that suit the job, which should be listed with details.
+LogWish default_log_wish(const wire::JobSummary& job, std::optional<TaskRange> tasks,
+                         bool names_job);
+
 /// Writes jobs' output to this process's own, and says where some of it was left out. Returns 0;
 /// 125 when the rest is missing, which is said; 130 after SIGINT; 141 when the reader has gone. The
 /// job notices nothing of it. Requires that SIGPIPE is ignored.

@@ -43,7 +43,8 @@ std::string rate_words(const wire::JobSummary& job, Instant now);
 std::string requirement_words(const Requirement& asked);
 
 /// The headline, a table of the peers, the nearest miss. Lines end with \n.
-std::string explanation_words(const Explanation& explanation);
+std::string explanation_words(const Explanation& explanation,
+                              std::optional<std::size_t> width = {});
 
 /// "2 output files kept at least until 2026-12-07. Fetch with 'gpl get 12'".
 std::string kept_words(const wire::JobSummary& job);

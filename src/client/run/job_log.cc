@@ -115,6 +115,25 @@ bool may_read_ahead(const LogWish& wish, std::size_t open_readings) {
 
 }  // namespace
 
+LogWish default_log_wish(const wire::JobSummary& job, std::optional<TaskRange> tasks,
+                         bool names_job) {
+  LogWish wish;
+  wish.job = job.id;
+  wish.tasks = tasks;
+  wish.names_job = names_job;
+  if (job.description) {
+    wish.may_repeat = may_repeat_itself(*job.description);
+    wish.targets.source_directory = job.description->spec.folder;
+    wish.targets.of_gang = is_gang(*job.description);
+    if (job.description->spec.calls) wish.only = wire::OutputStream::err;
+  }
+  const bool has_replicas =
+      *job.service && job.description && count_tasks(job.description->shape) > 1;
+  wish.targets.tags_tasks =
+      (job.tasks > 1 || has_replicas) && (!tasks || tasks->count() > 1 || names_job);
+  return wish;
+}
+
 /// Those that are followed all at once, others one after the other.
 Result<int> read_logs(Session& session, const std::vector<LogWish>& wishes, const Voice& voice) {
   bool interrupted = false;

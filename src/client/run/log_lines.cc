@@ -55,7 +55,7 @@ void LogLines::take(const wire::Output& output) {
   if (holds_) return;
   release();
   if (wish_.follow && !stream.open.empty() && voice_.shows_progress())
-    bar_.show(shown(stream).value_or(""));
+    bar_->show(shown(stream).value_or(""));
 }
 
 std::optional<std::string> LogLines::shown(const Stream& stream) const {
@@ -82,7 +82,10 @@ std::optional<std::string> LogLines::shown(const Stream& stream) const {
 void LogLines::end_line(Stream& stream) {
   HeldLines& lines = lines_[wish_.is_per_task ? array_task_of(stream.at.task) : TaskId{}];
   if (const std::optional<std::string> line = shown(stream)) {
-    lines.emplace(stream.piece, std::pair(stream.at.stream, *line + "\n"));
+    if (sink_)
+      sink_(*line);
+    else
+      lines.emplace(stream.piece, std::pair(stream.at.stream, *line + "\n"));
     ++stream.lines;
   }
   stream.open.clear();
@@ -93,6 +96,14 @@ std::vector<wire::Position> LogLines::positions() const {
   std::vector<wire::Position> all;
   for (const auto& [key, stream] : streams_) all.push_back(stream.at);
   return all;
+}
+
+std::vector<std::string> LogLines::unfinished_lines(std::size_t max_lines) const {
+  std::vector<std::string> lines;
+  for (const auto& [key, stream] : streams_)
+    if (lines.size() < max_lines && !stream.open.empty())
+      lines.push_back(shown(stream).value_or(""));
+  return lines;
 }
 
 bool LogLines::has_tail() const {
@@ -113,7 +124,7 @@ void LogLines::write(HeldLines& lines) {
     std::string text;
     for (; !lines.empty() && lines.begin()->second.first == which; lines.erase(lines.begin()))
       text += lines.begin()->second.second;
-    bar_.clear();
+    bar_->clear();
     const int target = which == wire::OutputStream::out ? wish_.targets.out : wish_.targets.err;
     if (!wish_.targets.source_directory.empty() && ::isatty(target) != 0)
       localize_tracebacks(text, wish_.targets.source_directory);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <string>
 #include <tuple>
@@ -16,10 +17,16 @@ class LogLines {
  public:
   /// They outlive it. `bar` shows a line that is not ended yet.
   LogLines(const LogWish& wish, ProgressLine& bar, const Voice& voice)
-      : wish_(wish), bar_(bar), voice_(voice), holds_(wish.tail.has_value()) {}
+      : wish_(wish), bar_(&bar), voice_(voice), holds_(wish.tail.has_value()) {}
+  /// Passes each line to `sink`, without its newline, instead of writing it. Requires a wish
+  /// without `tail` and `follow`.
+  LogLines(const LogWish& wish, std::function<void(std::string_view)> sink, const Voice& voice)
+      : wish_(wish), sink_(std::move(sink)), voice_(voice), holds_(false) {}
 
   void take(const wire::Output& output);
   std::vector<wire::Position> positions() const;
+  /// The lines that have no newline yet, such as progress bars.
+  std::vector<std::string> unfinished_lines(std::size_t max_lines) const;
   /// No stream was begun so late that it may have more of the last lines.
   bool has_tail() const;
   void release();
@@ -46,7 +53,8 @@ class LogLines {
   void end_line(Stream& stream);
 
   const LogWish& wish_;
-  ProgressLine& bar_;
+  ProgressLine* bar_ = nullptr;
+  std::function<void(std::string_view)> sink_;
   const Voice& voice_;
   bool holds_;
   std::map<std::tuple<TaskId, AttemptId, wire::OutputStream>, Stream> streams_;

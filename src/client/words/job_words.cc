@@ -20,6 +20,7 @@
 #include "gpl/core/held_attempts.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/one_of.h"
+#include "gpl/core/short_list.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/signal_numbers.h"
 #include "gpl/wire/status_fields.h"
@@ -326,17 +327,20 @@ std::string requirement_words(const Requirement& asked) {
   return words;
 }
 
-std::string explanation_words(const Explanation& explanation) {
+std::string explanation_words(const Explanation& explanation, std::optional<std::size_t> width) {
   TextTable table{{"PEER", "FITS", "WHY"}, {}};
   for (const PeerAnswer& peer : explanation.peers) {
     const std::string fits(peer.fits == PeerAnswer::Fits::soon ? "later" : name_of(peer.fits));
     table.rows.push_back({{printable(peer.peer), fits}});
     if (!peer.why.empty()) table.rows.back().cells.push_back(printable(peer.why));
   }
-  std::string text = printable(explanation.headline) + "\n";
-  if (!table.rows.empty()) text += to_text(table, std::nullopt);
+  const auto line = [&](const std::string& words) {
+    return (width ? wrapped(printable(words), 0, *width) : printable(words)) + "\n";
+  };
+  std::string text = line(explanation.headline);
+  if (!table.rows.empty()) text += to_text(table, width);
   if (explanation.nearest.empty()) return text;
-  return text + "closest match: " + printable(explanation.nearest) + "\n";
+  return text + line("closest match: " + explanation.nearest);
 }
 
 std::string loss_advice(OnLoss policy) {
@@ -363,7 +367,8 @@ std::string format_failing_places(const wire::JobSummary& job) {
                                    : std::to_string(place.failures)) +
                     " on " + name);
   }
-  return parts.empty() ? "" : in_words(parts) + ", while the job succeeded elsewhere";
+  return parts.empty() ? ""
+                       : short_list(parts, "see --json") + ", while the job succeeded elsewhere";
 }
 
 std::string kept_words(const wire::JobSummary& job) {

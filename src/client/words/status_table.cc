@@ -24,7 +24,6 @@ namespace {
 
 constexpr std::size_t most_places_shown = 3;
 constexpr std::size_t max_gpus_named = 2;
-constexpr std::size_t narrow_width = 70;  ///< below it a column is left out
 /// A screen that cannot show every job still shows this many waiting and ended ones, unless running
 /// jobs need the space.
 constexpr std::size_t min_rows_of_each_kind = 3;
@@ -55,21 +54,18 @@ void fit_width(TextTable& table, std::initializer_list<std::string_view> columns
     if (table_width(table) > *screen.width) remove_column(table, column);
 }
 
-std::string more_line(std::size_t count, const std::string& command) {
-  return "... and " + std::to_string(count) + " more (" + command + ")\n";
-}
-
 std::size_t max_rows_on(const Screen& screen) {
   return screen.height ? std::max<std::size_t>(*screen.height / 3, 3) - 1 : SIZE_MAX;
 }
 
 /// In a third of the screen.
-std::string short_text(TextTable table, const Screen& screen, const char* all_are_in) {
+std::string short_text(TextTable table, const Screen& screen) {
   const std::size_t all = table.rows.size();
   const std::size_t most = max_rows_on(screen);
-  if (all <= most) return all == 0 ? "" : to_text(table, screen.width);
+  if (all <= most) return all == 0 ? "" : to_text(table, screen.width, screen.has_colour);
   table.rows.resize(most - 1);
-  return to_text(table, screen.width) + more_line(all - table.rows.size(), all_are_in);
+  return to_text(table, screen.width, screen.has_colour) + "... and " +
+         std::to_string(all - table.rows.size()) + " more (gpl peers)\n";
 }
 
 /// "31/125 GiB", "0.4/1.9 GiB".
@@ -183,6 +179,12 @@ std::string peer_state_cell(const wire::PeerSummary& peer, Instant now) {
   return view.closed.empty() ? cell : cell + ", closed";
 }
 
+Style style_of_peer(const wire::PeerSummary& peer) {
+  if (!is_reachable(peer)) return Style::bad;
+  return state_of(peer) == wire::PeerState::up && peer.view.closed.empty() ? Style::good
+                                                                           : Style::warning;
+}
+
 std::string label_cell(const PeerView& peer) {
   std::string cell;
   for (const Label& label : peer.labels)
@@ -240,7 +242,7 @@ std::string reason_of_end(const wire::JobSummary& job) {
   return lost != nullptr ? printable(lost->why) : "";
 }
 
-std::string note_of(const wire::JobSummary& job, Instant now) {
+std::string note_of(const wire::JobSummary& job, const Screen& screen) {
   std::vector<std::string> parts = {format_ended_tasks(job)};
   const std::string id = std::to_string(job.id.value);
   if (job.tasks > 1 && job.failed > 0)
@@ -255,21 +257,50 @@ std::string note_of(const wire::JobSummary& job, Instant now) {
     parts.push_back("until gpl release " + id);
   parts.push_back(reason_of_end(job));
   if (*job.service) parts.push_back(format_service_note(job));
-  if (job.tasks > 1) parts.push_back(rate_words(job, now));
+  if (job.tasks > 1) parts.push_back(rate_words(job, screen.now));
   if (job.client_gone && !has_ended(job)) parts.push_back("detached: gpl attach " + id);
-  if (job.kept_files > 0) parts.push_back(counted(job.kept_files, "file") + " kept: gpl get " + id);
+  // The count includes files that have been downloaded, so a terminal does not ask for that again.
+  if (job.kept_files > 0)
+    parts.push_back(screen.width ? counted(job.kept_files, "output file")
+                                 : counted(job.kept_files, "file") + " kept: gpl get " + id);
   if (*job.copies && job.copies->value().files == 0U) parts.emplace_back("files lost");
   std::erase(parts, "");
   return parts.empty() ? "" : "(" + joined(parts, "; ") + ")";
 }
 
-TextTable::Row job_table_row(const wire::JobSummary& job, Instant now) {
-  const std::optional<Duration> time = elapsed_time(job, now);
+Style style_of_job(const wire::JobSummary& job) {
+  if (has_ended(job))
+    return has_failed(job)                     ? Style::bad
+           : job.outcome == Outcome{Exited{0}} ? Style::plain
+                                               : Style::dim;
+  if (const wire::ServiceSummary* service = job.service->get();
+      service != nullptr && service->ready == 0)
+    return service->phase == wire::ServicePhase::failing ? Style::bad : Style::warning;
+  return is_waiting(job) ? Style::warning : Style::good;
+}
+
+TextTable::Row job_table_row(const wire::JobSummary& job, const Screen& screen) {
+  const std::optional<Duration> time = elapsed_time(job, screen.now);
   return {{std::to_string(job.id.value),
-           format_ended_tasks(job).empty() ? state_words(job) : printable(job.state),
+           styled(format_ended_tasks(job).empty() ? state_words(job) : printable(job.state),
+                  style_of_job(job), screen.has_colour),
            time ? format_short(*time) : "-", place_cell(job.where), format_user(job),
            command_cell(job)},
-          note_of(job, now)};
+          note_of(job, screen)};
+}
+
+/// Removes `columns`, in that order, until the commands have a useful width.
+void make_room_for_commands(TextTable& table, std::initializer_list<std::string_view> columns,
+                            const Screen& screen) {
+  constexpr std::size_t min_command_width = 16;
+  if (!screen.width) return;
+  for (const std::string_view column : columns) {
+    TextTable narrowest = table;
+    for (TextTable::Row& row : narrowest.rows)
+      row.cells.back() = shortened(row.cells.back(), min_command_width);
+    if (table_width(narrowest) <= *screen.width) return;
+    remove_column(table, column);
+  }
 }
 
 /// A terminal shows only the last component.
@@ -301,10 +332,7 @@ std::string fault_tolerance(const wire::ClusterStatus& status) {
     return std::ranges::all_of(status.peers, wire::is_reachable)
                ? "Cannot tolerate the loss of a machine."
                : "Cannot tolerate the loss of another machine.";
-  if (status.voters == 1)
-    return "The queue is on two machines. If " + printable(status.leader) +
-           (*status.cannot_recover ? " fails, an administrator must recover it."
-                                   : " fails, run 'gpl peers recover' on the other.");
+  if (status.voters == 1) return "The queue is on two machines.";
   return "Tolerates the loss of " + counted(status.can_lose, "machine") + ".";
 }
 
@@ -363,18 +391,33 @@ std::string cluster_line(const wire::ClusterStatus& status) {
          remedy;
 }
 
+std::string format_cluster_summary(const wire::ClusterStatus& status, const Screen& screen) {
+  const std::string lines = cluster_line(status);
+  if (!screen.width) return lines;
+  const Style style = status.leader.empty() ? Style::bad
+                      : status.unprotected || !std::ranges::all_of(status.peers, wire::is_reachable)
+                          ? Style::warning
+                          : Style::plain;
+  std::string text;
+  for (const std::string_view line : split(trimmed(lines), '\n'))
+    text += styled(wrapped(line, 0, *screen.width), style, screen.has_colour) + "\n";
+  return text;
+}
+
 std::string peers_text(const std::vector<wire::PeerSummary>& peers, const Screen& screen,
                        bool with_links, bool with_versions) {
-  TextTable table;
-  table.header = {"PEER", "STATE", "CPUS", "MEMORY", "GPUS IN USE"};
+  const std::string memory = screen.width ? "RESERVED MEM" : "MEMORY";
+  TextTable table{{"PEER", "STATE", "CPUS", memory, "GPUS IN USE"}, {}, false, {"CPUS", memory}};
   if (with_links)
-    table.header = {"PEER", "STATE", "PART", "ADDRESS", "CPUS", "MEMORY", "GPUS IN USE", "LABELS"};
+    table.header = {"PEER", "STATE", "PART", "ADDRESS", "CPUS", memory, "GPUS IN USE", "LABELS"};
   if (with_versions) table.header.emplace_back("VERSION");
   std::vector<std::reference_wrapper<const wire::PeerSummary>> ordered(peers.begin(), peers.end());
   if (peers.size() > max_rows_on(screen)) std::ranges::stable_sort(ordered, {}, wire::is_reachable);
   for (const wire::PeerSummary& peer : ordered) {
     const bool answers = is_reachable(peer);
-    std::vector<std::string> cells = {printable(peer.view.name), peer_state_cell(peer, screen.now)};
+    std::vector<std::string> cells = {
+        printable(peer.view.name),
+        styled(peer_state_cell(peer, screen.now), style_of_peer(peer), screen.has_colour)};
     if (with_links) {
       cells.push_back(peer.part.empty() ? "-" : printable(peer.part));
       cells.push_back(!peer.address.empty() ? printable(peer.address)
@@ -390,19 +433,26 @@ std::string peers_text(const std::vector<wire::PeerSummary>& peers, const Screen
     table.rows.push_back({std::move(cells), peer_note(peer, screen.now, !with_versions)});
   }
   if (with_links)
-    fit_width(table, {"MEMORY", "CPUS", "GPUS IN USE", "VERSION"}, screen);
+    fit_width(table, {memory, "CPUS", "GPUS IN USE", "VERSION"}, screen);
   else
-    fit_width(table, {"MEMORY"}, screen);
-  return short_text(std::move(table), screen, "gpl peers");
+    fit_width(table, {memory}, screen);
+  return short_text(std::move(table), screen);
+}
+
+TextTable make_jobs_table(const std::vector<wire::JobSummary>& jobs, const Screen& screen) {
+  TextTable table{{"JOB", "STATE", "TIME", "WHERE", "USER", "COMMAND"}, {}, true, {"TIME"}};
+  for (const wire::JobSummary& job : jobs) table.rows.push_back(job_table_row(job, screen));
+  make_room_for_commands(table, {"USER", "WHERE"}, screen);
+  return table;
+}
+
+std::string format_more_jobs(std::uint64_t count) {
+  return "... and " + std::to_string(count) + " more (gpl status --all --everyone)";
 }
 
 std::string jobs_text(const std::vector<wire::JobSummary>& jobs, const Screen& screen) {
-  TextTable table;
-  table.header = {"JOB", "STATE", "TIME", "WHERE", "USER", "COMMAND"};
-  table.last_may_be_cut = true;
-  for (const wire::JobSummary& job : jobs) table.rows.push_back(job_table_row(job, screen.now));
-  if (screen.width.value_or(narrow_width) < narrow_width) remove_column(table, "USER");
-  return table.rows.empty() ? "" : to_text(table, screen.width);
+  return jobs.empty() ? ""
+                      : to_text(make_jobs_table(jobs, screen), screen.width, screen.has_colour);
 }
 
 std::string job_history_text(const std::vector<wire::JobSummary>& jobs, const Screen& screen,
@@ -412,9 +462,10 @@ std::string job_history_text(const std::vector<wire::JobSummary>& jobs, const Sc
   TextTable table;
   table.header = {"JOB", "STATE", "TIME", "WHERE", "USER", "SUBMITTED", "DIRECTORY", "COMMAND"};
   table.last_may_be_cut = true;
+  table.numbers = {"TIME"};
   for (std::size_t at = 0; at < jobs.size(); ++at) {
     const wire::JobSummary& job = jobs[at];
-    TextTable::Row row = job_table_row(job, screen.now);
+    TextTable::Row row = job_table_row(job, screen);
     if (!job.name.empty()) row.cells.back() += ": " + printable(shell_words(job.command));
     if (const std::size_t calls =
             folds_calls ? count_leading_calls(std::span(jobs).subspan(at)) : 0;
@@ -430,15 +481,13 @@ std::string job_history_text(const std::vector<wire::JobSummary>& jobs, const Sc
   if (screen.width.value_or(wide_width) < wide_width)
     remove_column(table,
                   std::ranges::all_of(jobs, &wire::JobSummary::is_own) ? "USER" : "DIRECTORY");
-  if (screen.width.value_or(narrow_width) < narrow_width)
-    for (const char* column : {"USER", "DIRECTORY", "WHERE"}) remove_column(table, column);
-  return table.rows.empty() ? "" : to_text(table, screen.width);
+  make_room_for_commands(table, {"WHERE", "DIRECTORY", "USER"}, screen);
+  return table.rows.empty() ? "" : to_text(table, screen.width, screen.has_colour);
 }
 
 std::string cluster_text(const wire::ClusterStatus& status, const Screen& screen,
                          const std::string& between) {
-  std::string head = cluster_line(status);
-  if (screen.width) head = wrapped(trimmed(head), 0, *screen.width) + "\n";
+  std::string head = format_cluster_summary(status, screen);
   if (*status.is_incomplete)
     return head + "\nThe jobs and machines are unknown until this peer has reached a leader.\n";
   head += "\n" + peers_text(status.peers, screen) + "\n" + between;
@@ -453,7 +502,7 @@ std::string cluster_text(const wire::ClusterStatus& status, const Screen& screen
     jobs.insert(jobs.end(), ended.begin(), ended.end());
     if (!screen.is_live) std::ranges::sort(jobs, {}, &wire::JobSummary::id);
     std::string text = head + jobs_text(jobs, screen);
-    if (jobs.size() < all) text += more_line(all - jobs.size(), "gpl status --all --everyone");
+    if (jobs.size() < all) text += format_more_jobs(all - jobs.size()) + "\n";
     for (const wire::JobSummary& job : jobs)
       if (const std::string lines = format_last_lines(job); !lines.empty()) text += "\n" + lines;
     if (!screen.height || jobs.size() <= 1 || lines_in(text, screen) <= *screen.height) return text;
