@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "gpl/core/short_list.h"
 #include "gpl/core/text.h"
 #include "gpl/core/user_text.h"
 #include "gpl/posix/error.h"
@@ -44,13 +45,10 @@ std::string expand_home(const std::string& path) {
 }
 
 std::string format_line_numbers(const std::vector<std::size_t>& numbers) {
-  constexpr std::size_t max_named = 5;
   std::vector<std::string> parts;
-  for (std::size_t i = 0; i < numbers.size() && i < max_named; ++i)
-    parts.push_back(std::to_string(numbers[i]));
-  if (numbers.size() > max_named)
-    parts.push_back(std::to_string(numbers.size() - max_named) + " more");
-  return (numbers.size() == 1 ? "line " : "lines ") + in_words(parts);
+  parts.reserve(numbers.size());
+  for (const std::size_t number : numbers) parts.push_back(std::to_string(number));
+  return (numbers.size() == 1 ? "line " : "lines ") + short_list(parts);
 }
 
 }  // namespace gpl::cli

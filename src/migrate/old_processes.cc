@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "gpl/config/folders.h"
+#include "gpl/core/short_list.h"
 #include "gpl/core/text.h"
 #include "gpl/core/time.h"
 #include "gpl/posix/error.h"
@@ -67,7 +68,7 @@ Result<posix::Fd> lock_out_keeper(const std::string& state_directory, const Repo
     std::vector<std::string> jobs;
     for (const JobId job : unfinished.value().started) jobs.push_back(std::to_string(job.value));
     return Error{Code::busy, keeper + " is still running " + (jobs.size() == 1 ? "job " : "jobs ") +
-                                 in_words(jobs) +
+                                 short_list(jobs) +
                                  ". Start the worker again when no job is running; outcomes and "
                                  "output are kept. Ending the keeper with SIGTERM ends its jobs, "
                                  "which then count as lost"};

@@ -5,6 +5,7 @@
 
 #include "gpl/cli/output.h"
 #include "gpl/client/cluster.h"
+#include "gpl/core/short_list.h"
 #include "gpl/wire/status_fields.h"
 
 namespace gpl::startup {
@@ -64,7 +65,8 @@ std::string format_older_peers(const wire::ClusterStatus& status) {
   std::vector<std::string> parts;
   parts.reserve(by_version.size());
   for (const auto& [version, names] : by_version)
-    parts.push_back(in_words(names) + (names.size() == 1 ? " runs gpl " : " run gpl ") + version);
+    parts.push_back(short_list(names, "see gpl peers") +
+                    (names.size() == 1 ? " runs gpl " : " run gpl ") + version);
   return printable(joined(parts, ", and "));
 }
 

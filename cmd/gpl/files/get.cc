@@ -26,9 +26,11 @@
 #include "gpl/client/progress_line.h"
 #include "gpl/client/run_folders.h"
 #include "gpl/client/run_report.h"
+#include "gpl/client/text_table.h"
 #include "gpl/core/id.h"
 #include "gpl/core/job.h"
 #include "gpl/core/job_paths.h"
+#include "gpl/core/short_list.h"
 #include "gpl/core/text.h"
 #include "gpl/core/time.h"
 #include "gpl/dev/sync_record.h"
@@ -101,15 +103,15 @@ struct KeptJob {
 /// "job 12 (make): out.bin 3 KB", to stderr.
 void say_got(const KeptJob& job, const std::vector<artifact::Entry>& files,
              const std::string& target) {
-  std::string line = "job " + job.name + " (" + printable(shell_words(job.command)) + "): ";
-  for (std::size_t i = 0; i < files.size(); ++i) {
-    if (i == 10) {
-      line += ", and " + std::to_string(files.size() - i) + " more";
-      break;
-    }
-    if (i > 0) line += ", ";
-    line += printable(files[i].path) + " " + format_file_size(files[i].size_bytes);
-  }
+  constexpr std::size_t max_command_width = 50;
+  std::vector<std::string> names;
+  names.reserve(files.size());
+  for (const artifact::Entry& file : files)
+    names.push_back(file.path + " " + format_file_size(file.size_bytes));
+  const std::string line = "job " + job.name + " (" +
+                           client::shortened(printable(shell_words(job.command)), max_command_width,
+                                             max_command_width / 2) +
+                           "): " + printable(short_list(names, "see gpl ls " + job.name));
   complain(line + (target == "." ? "" : ", in " + target) +
            (job.runs ? "; the job has not ended" : ""));
 }
@@ -234,12 +236,18 @@ class Getting {
       fail(delivered.error());
       return {};
     }
+    std::vector<std::string> failures;
     for (const artifact::Undelivered& undelivered : delivered.value().failed)
-      fail({Code::io, undelivered.entry.path + " " + undelivered.reason});
+      failures.push_back(undelivered.entry.path + " " + undelivered.reason);
+    for (const std::string& message : client::limit_failures(std::move(failures)))
+      fail({Code::io, message});
+    std::vector<std::string> conflicts;
     for (const auto& [path, beside] : delivered.value().spared)
-      fail({Code::busy,
-            (is_source() ? kept_beside(path, beside) : client::spared_words(path, beside)) +
-                ". Use --force to overwrite the local file"});
+      conflicts.push_back(
+          (is_source() ? kept_beside(path, beside) : client::spared_words(path, beside)) +
+          ". Use --force to overwrite the local file");
+    for (const std::string& message : client::limit_conflicts(std::move(conflicts)))
+      fail({Code::busy, message});
     client::report_withheld(delivered.value().withheld, job.name, client::Voice(quiet()),
                             is_source(), sparing.parents.creates);
     if (sparing.parents.creates) client::record_parent_downloads(delivered.value().done);

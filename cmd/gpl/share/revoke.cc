@@ -2,6 +2,7 @@
 #include "gpl/auth/join_ticket.h"
 #include "gpl/client/submission.h"
 #include "gpl/config/system_worker.h"
+#include "gpl/core/short_list.h"
 #include "gpl/core/text.h"
 
 namespace gpl::cmd {
@@ -84,7 +85,7 @@ int do_revoke(Call& call) {
   }
   if (!members.unreachable.empty())
     complain("warning: unreachable peers learn of this only when they reconnect: " +
-             in_words(members.unreachable));
+             short_list(members.unreachable, "see gpl peers"));
   if (const auto* socket = std::get_if<std::string>(&call.session->peer_place());
       socket != nullptr && *socket == config::system_socket)
     call.voice.say(

@@ -86,5 +86,9 @@ void report_withheld(const std::vector<artifact::Withheld>& files, const std::st
 void report_environments(const std::set<std::string>& roots, const std::string& selector,
                          const Voice& voice);
 std::string spared_words(const std::string& path, const std::string& beside);
+/// Both take a message for each file. If standard error is a terminal, one message replaces all but
+/// the first few. A log gets them all.
+std::vector<std::string> limit_failures(std::vector<std::string> messages);
+std::vector<std::string> limit_conflicts(std::vector<std::string> messages);
 
 }  // namespace gpl::client

@@ -12,6 +12,7 @@
 #include "gpl/core/bytes.h"
 #include "gpl/core/grid.h"
 #include "gpl/core/job_paths.h"
+#include "gpl/core/short_list.h"
 
 namespace gpl::client {
 namespace {
@@ -92,12 +93,10 @@ class PathUsers {
     constexpr std::size_t max_name_bytes = 200;
     if (users_.empty()) return "";
     std::vector<std::string> names;
-    for (const std::string& user : users_)
-      if (names.size() < max_named) names.push_back(user.substr(0, max_name_bytes));
-    if (users_.size() > max_named)
-      names.push_back(std::to_string(users_.size() - max_named) + " more");
-    return "warning: " + in_words(names) + (users_.size() == 1 ? " contains" : " contain") +
-           " the path " + top_.substr(0, max_name_bytes) +
+    for (const std::string& user : users_) names.push_back(user.substr(0, max_name_bytes));
+    return "warning: " + short_list(names, "", max_named) +
+           (users_.size() == 1 ? " contains" : " contain") + " the path " +
+           top_.substr(0, max_name_bytes) +
            ", but the job runs in a copy at another path. To mount the copy there, add --same-path";
   }
 

@@ -4,6 +4,7 @@
 #include <cmath>
 
 #include "gpl/client/job_choice.h"
+#include "gpl/core/short_list.h"
 #include "gpl/core/text.h"
 #include "gpl/views/resource_totals.h"
 
@@ -115,7 +116,7 @@ std::vector<std::pair<std::string, std::string>> format_resources(
   }
   if (!resources.unreachable.empty())
     lines.emplace_back("warning", "no measurements were received from " +
-                                      printable(in_words(resources.unreachable)));
+                                      printable(short_list(resources.unreachable, "see --json")));
   return lines;
 }
 

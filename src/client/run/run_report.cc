@@ -113,6 +113,13 @@ void report_withheld_above(const std::vector<artifact::Withheld>& files,
                  ", run: " + printable(shell_words(command)));
 }
 
+std::vector<std::string> limit_on_terminal(std::vector<std::string> messages, const char* rest) {
+  if (messages.size() <= max_named + 1 || ::isatty(STDERR_FILENO) == 0) return messages;
+  messages[max_named] = std::to_string(messages.size() - max_named) + " more files " + rest;
+  messages.resize(max_named + 1);
+  return messages;
+}
+
 }  // namespace
 
 bool matches_any(const std::vector<std::string>& patterns, const std::string& path) {
@@ -151,14 +158,18 @@ Results bring_results(
     return results;
   }
   wait_for_space(delivered.value(), bring, voice);
+  std::vector<std::string> failures;
   for (artifact::Undelivered& failed : delivered.value().failed) {
-    voice.complain("output file " + failed.entry.path + " " + failed.reason);
+    failures.push_back("output file " + failed.entry.path + " " + failed.reason);
     results.complete = false;
     results.needs_follow_links = results.needs_follow_links || failed.is_behind_link;
     results.kept.push_back(std::move(failed.entry));
   }
+  for (const std::string& message : limit_failures(std::move(failures))) voice.complain(message);
+  std::vector<std::string> conflicts;
   for (const auto& [path, beside] : delivered.value().spared)
-    voice.complain(spared_words(path, beside));
+    conflicts.push_back(spared_words(path, beside));
+  for (const std::string& message : limit_conflicts(std::move(conflicts))) voice.complain(message);
   results.withheld = std::move(delivered.value().withheld);
   for (const artifact::Withheld& file : results.withheld) {
     results.kept.push_back(file.entry);
@@ -253,6 +264,17 @@ std::string spared_words(const std::string& path, const std::string& beside) {
          " changed locally after the job was submitted, and was not overwritten. The job's version "
          "is " +
          beside;
+}
+
+std::vector<std::string> limit_failures(std::vector<std::string> messages) {
+  return limit_on_terminal(std::move(messages),
+                           "were not downloaded. To list them, run: gpl get JOB 2>&1 | less");
+}
+
+std::vector<std::string> limit_conflicts(std::vector<std::string> messages) {
+  return limit_on_terminal(
+      std::move(messages),
+      "were not overwritten. To list the job's versions, run: find . -name '*.gpl-*'");
 }
 
 }  // namespace gpl::client

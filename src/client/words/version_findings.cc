@@ -3,6 +3,7 @@
 #include <map>
 
 #include "gpl/core/releases.h"
+#include "gpl/core/short_list.h"
 #include "gpl/core/text.h"
 
 namespace gpl::client {
@@ -23,7 +24,7 @@ Finding cluster_versions(const wire::ClusterStatus& cluster) {
     std::string text = "gpl " + by_version.begin()->first + " on " +
                        counted(cluster.peers.size(), "peer") + ", " + level;
     if (!limited.empty())
-      text += " (max_feature_level is set on " + in_words(limited) +
+      text += " (max_feature_level is set on " + short_list(limited) +
               (is_above_limit ? ", but cannot lower it)" : ")");
     return {Finding::Level::ok, "versions", text};
   }
@@ -31,7 +32,7 @@ Finding cluster_versions(const wire::ClusterStatus& cluster) {
   groups.reserve(by_version.size());
   for (const auto& [version, names] : by_version)
     groups.push_back((version.empty() ? "an unknown version" : "gpl " + version) + " on " +
-                     in_words(names));
+                     short_list(names, "see gpl peers"));
   std::string text =
       "mixed cluster at " + level + ": " + joined(groups, "; ") +
       ". Install the newest version on each machine and run 'gpl worker restart' there";

@@ -8,6 +8,7 @@
 #include "gpl/config/configuration.h"
 #include "gpl/core/job.h"
 #include "gpl/core/shell_tokens.h"
+#include "gpl/core/short_list.h"
 #include "gpl/core/text.h"
 #include "gpl/core/user_text.h"
 #include "gpl/probe/glob.h"
@@ -185,12 +186,7 @@ std::string withheld_variables_note(const JobSpec& spec) {
       names.push_back(std::move(name));
   }
   if (names.empty()) return "";
-  constexpr std::size_t max_names = 5;
-  if (const std::size_t count = names.size(); count > max_names) {
-    names.resize(max_names);
-    names.push_back(std::to_string(count - max_names) + " more");
-  }
-  return "variables that the script does not mention are not passed: " + in_words(names) +
+  return "variables that the script does not mention are not passed: " + short_list(names) +
          ". If a program reads them, pass --env NAME or add '#SBATCH --export=ALL'";
 }
 
