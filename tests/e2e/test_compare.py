@@ -89,6 +89,7 @@ def test_local_runs_are_compared_without_a_cluster(run):
         run("run", "--", "/usr/bin/python3", "train.py", "--lr", "0.01", "--width", width, check=True)
     table = compare(run, "all", "--metrics", "metrics.json", "--sort", "loss")
     assert [(each["id"], each["details"]["arg.width"]) for each in table["runs"]] == [("L2", "32"), ("L1", "8")]
+    assert b"use --metrics metrics.json" in run("compare", "all").stderr
     assert "no kept file" in compare(run, "L1", *BY_LOSS, code=1)["runs"][0]["problem"]
 
 
@@ -191,12 +192,12 @@ class TestInOneCluster:
                                 start + train * 9000 + validation + train * 9000, start + "4,,,\n" + train,
                                 "step,loss,lr\n1,0.1,1\n2,,1\n"])
         table = compare(node, job, "--metrics", "m")
-        assert losses(table) == [0.25, 0.25, None, None, None]
+        assert losses(table) == [0.25, 0.25, 0.25, None, None]
         assert "from earlier steps" in table["warnings"][0]
 
     def test_doubtful_rows_and_numbers_are_named(self, node):
         causes = {"Run 3, adam\nstep,loss\n1,0.5\n": "If it is the header", "step,loss\n1,0.5\nMean,0.7": "a summary",
-                  "loss;lr\n1.234;0,5": "thousands separators", '{"loss": 1}\n{"event": "end"}': "include 'event'"}
+                  "loss;lr\n1.234;0,5": "thousands separators", '{"event": "end"}': "include 'event'"}
         job = with_files(node, list(causes))
         for task, cause in enumerate(causes.values()):
             assert cause in node("compare", f"{job}.{task}", *BY_LOSS, text=True).stderr

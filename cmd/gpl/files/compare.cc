@@ -5,6 +5,7 @@
 #include "files/jobs_and_runs.h"
 #include "gpl/client/compared_runs.h"
 #include "gpl/client/comparison.h"
+#include "gpl/client/metrics_search.h"
 #include "gpl/client/source_diff.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/out_of_memory.h"
@@ -15,8 +16,8 @@ namespace {
 
 constexpr OptionRow compare_rows[] = {
     {"metrics", Kind::value, "FILE", "Options:",
-     "add columns from this output file of each run. Reads a JSON object, or the last record of "
-     "JSON Lines or CSV"},
+     "add the last value of each metric in this output file of each run: JSON, JSON Lines, CSV or "
+     "TensorBoard's events"},
     {"sort", Kind::value, "COLUMN",
      "Options:", "sort by this column, lowest first. NaN and missing values come last"},
     {"reverse", Kind::flag, "", "Options:", "sort highest first"},
@@ -106,6 +107,21 @@ Result<std::vector<client::ComparedRun>> collect_runs(Call& call, const JobsAndR
   return runs;
 }
 
+void suggest_metrics_files(Call& call, const JobsAndRuns& selected) {
+  std::optional<std::vector<std::string>> found;
+  if (selected.jobs.empty()) {
+    found = client::find_metrics_files(selected.runs.front());
+  } else {
+    client::MetricsFileSearch search(*call.session, [&](auto files) { found = std::move(files); });
+    search.start(selected.jobs);
+    if (Status waited = call.session->run_until([&] { return found.has_value(); }); !waited.ok())
+      return call.voice.say("cannot search for metrics files: " + waited.error().message);
+  }
+  for (std::string& pattern : *found) pattern = "--metrics " + shell_words({pattern});
+  if (!found->empty())
+    call.voice.say("for the metrics of these runs, use " + joined(*found, " or "));
+}
+
 int print_comparison(Call& call) {
   const ParsedOptions& options = call.options;
   const Result<JobsAndRuns> selected =
@@ -122,14 +138,23 @@ int print_comparison(Call& call) {
   if (const auto limit = number_in<std::size_t>(options.last("limit")))
     table.order.resize(std::min(table.order.size(), *limit));
   const int status =
-      print(options.has("json")  ? to_text(client::comparison_json(table))
-            : options.has("csv") ? client::comparison_csv(table, terminal_width().has_value())
-                                 : client::comparison_text(table));
+      print(options.has("json") ? to_text(client::comparison_json(table))
+            : options.has("csv")
+                ? client::comparison_csv(table, terminal_width().has_value())
+                : client::comparison_text(
+                      table,
+                      {.sort = options.last("sort"), .has_all_columns = options.has("all-columns")},
+                      terminal_width(), takes_colour()));
   for (const std::string& warning : table.warnings) call.voice.say(warning);
   for (const std::string& problem : table.problems) call.voice.complain(problem);
-  if (table.problems.empty()) return status;
-  if (options.has("sort")) call.voice.complain("the first row may not be the best run");
-  return 1;
+  if (!table.problems.empty() && options.has("sort"))
+    call.voice.complain("the first row may not be the best run");
+  const bool has_metrics = std::ranges::any_of(
+      table.runs, [](const client::ComparedRun& run) { return !run.row.metrics.records.empty(); });
+  if (!has_metrics && !table.runs.empty() && !options.has("quiet") &&
+      (options.has("metrics") || (!options.has("json") && !options.has("csv"))))
+    suggest_metrics_files(call, selected.value());
+  return table.problems.empty() ? status : 1;
 }
 
 int compare_jobs(Call& call) {

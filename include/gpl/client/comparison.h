@@ -40,7 +40,9 @@ Result<Comparison> compare_runs(std::vector<ComparedRun> runs, const ComparisonO
 /// A cell for people: times have units, and long metrics are rounded. It is not made printable.
 std::string format_cell(const ComparisonColumn& column, std::size_t run);
 
-std::string comparison_text(const Comparison& comparison);
+/// Fits the table to a terminal's `width`, if there is one. Uses `sort` and `has_all_columns`.
+std::string comparison_text(const Comparison& comparison, const ComparisonOptions& options,
+                            std::optional<std::size_t> width, bool has_colour);
 /// With `for_terminal`, control characters are escaped.
 std::string comparison_csv(const Comparison& comparison, bool for_terminal);
 Json comparison_json(const Comparison& comparison);
