@@ -28,6 +28,8 @@ from pygments.util import ClassNotFound
 
 ROOT = Path(__file__).resolve().parents[2]
 MAN_SECTIONS = {"1": "Commands", "3": "Python API", "5": "File formats", "7": "Other topics"}
+MAN_REFERENCE = re.compile(r"(?:\b(?P<title>[A-Z]{2,}(?:\s+[A-Z]+\b)*)\s+(?:in|of)\s+)?"
+                           r"(?P<page><b>(?P<name>gpl[\w.-]*|gpulayer)</b>\((?P<section>\d)\))")
 log = logging.getLogger("mkdocs.site")
 
 
@@ -82,7 +84,7 @@ def on_page_markdown(markdown: str, **_: Any) -> str:
 def on_page_content(html: str, page: Page, files: Files, config: MkDocsConfig) -> str:
     source = Path(page.file.abs_src_path)
     soup = render_man_page(source) if source.suffix == ".scd" else render_markdown(source)
-    page.toc = get_toc(nest_toc_tokens(add_anchors(soup)))
+    page.toc = get_toc(nest_toc_tokens(add_anchors(soup, sections_first=source.suffix == ".scd")))
     for attribute in ("href", "src"):
         for tag in soup.select(f"[{attribute}]"):
             tag[attribute] = site_url(tag[attribute], page, files, config)
@@ -110,7 +112,7 @@ def render_man_page(source: Path) -> BeautifulSoup:
     # scdoc writes each list item in two forms. The one for terminals loses its indentation in HTML.
     roff = roff.replace(b"\n.ie n ", b"\n.ie t ")
     html = subprocess.check_output(["mandoc", "-T", "html", "-O", "fragment"], input=roff).decode()
-    html = re.sub(r"<b>(gpl[\w.-]*|gpulayer)</b>\((\d)\)", r'<a href="\1.\2.scd">\g<0></a>', html)
+    html = MAN_REFERENCE.sub(link_to_man_page, html)
     html = re.sub(r"<i>(docs/[\w/-]+\.md)</i>", r'<a href="../\1">\1</a>', html)
     soup = BeautifulSoup(f"<h1>{man_title(source)}</h1>{html}", "html.parser")
     for header_or_footer in soup.select("table.head, table.foot"):
@@ -128,19 +130,36 @@ def render_man_page(source: Path) -> BeautifulSoup:
     return soup
 
 
-def add_anchors(soup: BeautifulSoup) -> list[dict[str, Any]]:
-    """Gives the headings the anchors that they have on GitHub. Returns the entries of the table of contents."""
-    entries: dict[str, dict[str, Any]] = {}
-    for heading in soup.select("h1, h2, h3, h4, h5, h6"):
-        title = " ".join(heading.get_text().split())
-        anchor = base = re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-")
+def anchor_of(title: str) -> str:
+    return re.sub(r"[^\w -]", "", " ".join(title.lower().split())).replace(" ", "-")
+
+
+def link_to_man_page(reference: re.Match[str]) -> str:
+    """Links to the section if the reference names one that exists, as in "STAGING in gpl-run(1)"."""
+    title, name = " ".join((reference["title"] or "").split()), f"{reference['name']}.{reference['section']}.scd"
+    source = ROOT / "man" / name
+    if title and source.exists() and f"\n# {title}\n" in source.read_text():
+        return f'<a href="{name}#{anchor_of(title)}">{reference[0]}</a>'
+    return reference[0].replace(reference["page"], f'<a href="{name}">{reference["page"]}</a>')
+
+
+def add_anchors(soup: BeautifulSoup, sections_first: bool) -> list[dict[str, Any]]:
+    """Gives the headings the anchors that they have on GitHub. Returns the entries of the table of contents.
+
+    With sections_first, the section OUTPUT FILES keeps its anchor although a subsection "Output files" precedes it.
+    """
+    headings = soup.select("h1, h2, h3, h4, h5, h6")
+    used: set[str] = set()
+    for heading in sorted(headings, key=lambda heading: heading.name if sections_first else ""):
+        anchor = base = anchor_of(heading.get_text())
         repeats = 0
-        while anchor in entries:
+        while anchor in used:
             repeats += 1
             anchor = f"{base}-{repeats}"
         heading["id"] = anchor
-        entries[anchor] = {"level": int(heading.name[1]), "id": anchor, "name": heading.decode_contents()}
-    return list(entries.values())
+        used.add(anchor)
+    return [{"level": int(heading.name[1]), "id": heading["id"], "name": heading.decode_contents()}
+            for heading in headings]
 
 
 def site_url(url: str, page: Page, files: Files, config: MkDocsConfig) -> str:

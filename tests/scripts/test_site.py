@@ -1,5 +1,6 @@
 """scripts/site, on a repository with one guide and two man pages."""
 import pathlib
+import re
 import shutil
 import subprocess
 
@@ -32,7 +33,20 @@ def test_links_to_pages_man_pages_and_other_files_work(build, tmp_path):
     assert "run a job" in (site / "search/search_index.json").read_text()
 
 
+def test_links_reach_the_section_of_a_man_page_instead_of_a_subsection_with_its_name(build, tmp_path):
+    done = build({"README.md": "[a](man/gpl-run.1.scd#output-files)",
+                  "man/gpl.1.scd": "gpl(1)\n\n# NAME\n\nSee OUTPUT\nFILES in *gpl-run*(1), and JSON in *gpl-run*(1).\n",
+                  "man/gpl-run.1.scd": "gpl-run(1)\n\n# GRIDS\n\n## Output files\n\na\n\n# OUTPUT FILES\n\nb\n"})
+    assert done.returncode == 0, done.stderr
+    site = tmp_path / "build/site"
+    assert 'href="man/gpl-run.1.html#output-files"' in (site / "index.html").read_text()
+    assert re.search(r'<h2[^>]* id="output-files"', (site / "man/gpl-run.1.html").read_text())
+    page = (site / "man/gpl.1.html").read_text()
+    assert '<a href="gpl-run.1.html#output-files">OUTPUT' in page and "#json" not in page
+
+
 @pytest.mark.parametrize("name, text, message", [
+    ("README.md", "[a](man/gpl-run.1.scd#gone)", "index.html links to a missing anchor: man/gpl-run.1.html#gone"),
     ("README.md", "[a](docs/gone.md)", "index.html has a broken link: docs/gone.md"),
     ("README.md", "[a](docs/guide.md#gone)", "index.html links to a missing anchor: docs/guide.html#gone"),
     ("man/gpl.1.scd", "gpl(1)\n\n*gpl-gone*(1)\n", "man/gpl.1.html has a broken link: gpl-gone.1.scd"),
