@@ -64,7 +64,9 @@ capability SYS_CHROOT. Terminals may also need AUDIT_WRITE. gpl warns if only th
 
 A new session also takes the options of *gpl-run*(1) for resources, variables, limits and
 files, which *gpl dev --help* lists. With *--image*, logins and *gpl exec* share one
-container. The image needs _/bin/sh_ and *cat*, but no sshd.
+container. The image needs _/bin/sh_ and *cat*, but no sshd. sftp needs the user in the image's
+_/etc/passwd_, which Docker does not arrange. Otherwise *gpl* warns, and sftp uses the worker's files,
+which include the job's directory. Under podman and Docker, a forwarded ssh agent may be unreachable.
 
 # LOGINS
 
@@ -81,6 +83,10 @@ sshd listens on the worker's loopback address, and accepts only the keys that it
 account, can add a key. On a rootless worker, all jobs share one account. A port that you
 open in a session is open to the worker's other users.
 
+sftp, scp, rsync and port forwarding work as with any host. If you use VS Code's server in two
+sessions, or on the worker outside a session, give each its own *remote.SSH.serverInstallPath*.
+Otherwise they share one server and its GPUs.
+
 # SYNCING
 
 *--sync* must run in the directory from which the job was submitted. It selects files as
@@ -91,7 +97,8 @@ subdirectory, it also copies the project's other files that a new job would get.
 A file in the session is replaced only if its content came from this machine, or was
 downloaded by *gpl-get*(1) and is at most 16 MiB. Otherwise gpl reports the conflict. A
 deletion applies only to unchanged files that came from this machine. Nothing is written
-through a symbolic link.
+through a symbolic link. To resolve a conflict, merge the two versions on this machine, and delete
+the file in the session. *--sync* then sends yours.
 
 Without a pattern, *gpl-get*(1) skips the files that *--sync* wrote. It does not delete
 local files. It first copies each replaced file of up to 16 MiB into the state directory,

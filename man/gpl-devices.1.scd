@@ -35,6 +35,76 @@ _/usr/bin/python3_, and the roots of conda and pyenv.
 Frameworks are read from package metadata. The device kinds that a build supports are read
 from its files and shown in parentheses. A CPU-only build has none.
 
+# FRAMEWORK BUILDS
+
+A job gets only GPUs that its framework's build supports; see RESOURCES in *gpl-run*(1). Machine
+code for compute capability X.Y runs on X.Y and later cards of the same major version. PTX runs on
+all later cards. An installation's own list of architectures takes precedence over these tables.
+
+These are the oldest supported drivers and cards, from NVIDIA's release notes and its guide to CUDA
+compatibility:
+
+[[ *CUDA*
+:< *Driver*
+:< *Compute capability*
+|  10.0, 10.1, 10.2
+:  410, 418, 440
+:  3.0
+|  11
+:  450
+:  3.5
+|  12
+:  525
+:  5.0
+|  13
+:  580
+:  7.5
+
+The official wheels for x86-64 support these cards. The rows for torch come from _build_cuda.sh_ in
+the repositories pytorch/builder and pytorch/pytorch, and from numbers 160269, 164471, 175253 and
+182250 in PyTorch's issue tracker. Those for JAX come from its installation guide.
+
+[[ *Build*
+:< *Compute capability*
+|  torch 1.13 to 2.0, cu117
+:  3.7 to 8.x
+|  torch 2.0 to 2.7, cu118
+:  3.7 to 9.x
+|  torch 2.1 to 2.14, cu121, cu124 and cu126
+:  5.0 to 9.x
+|  torch 2.7, cu128
+:  7.5 or newer
+|  torch 2.8 to 2.10, cu128
+:  7.0 to 10.x, and 12.x
+|  torch 2.8, cu129
+:  7.0 or newer
+|  torch 2.11, cu128
+:  7.5 to 10.x, and 12.x
+|  torch 2.9 to 2.14, cu130 and cu132
+:  7.5 to 10.x, and 12.x
+|  JAX for CUDA 12
+:  5.2 or newer
+|  JAX for CUDA 13
+:  7.5 or newer
+
+Jetson GPUs (5.3, 6.2, 7.2, 8.7 and 10.1) are an exception. Before CUDA 13.2, machine code for other
+cards of the same major version may fail on them with "no kernel image". Such a job starts with a
+warning, unless it has *--no-build-check*.
+
+The last table comes from AMD's user and kernel-space support matrix. It applies only to AMD's own
+kernel module, because the one that ships with Linux reports no version.
+
+[[ *ROCm*
+:< *Oldest amdgpu*
+|  6.1
+:  6.2.4, from ROCm 5.7
+|  6.2
+:  6.3.6, from ROCm 6.0
+|  6.3 and 6.4
+:  6.7.0, from ROCm 6.1
+|  7
+:  6.8.5, from ROCm 6.2
+
 # TESTED SOFTWARE
 
 No real accelerator has been used. The support for each vendor is based on the following:

@@ -54,7 +54,7 @@ ssh
 
 A new host must reach the first one, so do not start a cluster on a host behind NAT. Hosts
 that were never named together use a relay. *--remove* refuses to take a host's last link.
-Multi-node jobs do not run across links.
+Multi-node jobs do not run across links. Use a provider's full ssh login, not its terminal proxy.
 
 If a host's address or ssh port changes, correct your ssh configuration or *--address*, and
 repeat *gpl init*. That also restores a lost line in _authorized_keys_. *gpl init* and
@@ -108,6 +108,9 @@ An installed service
 *gpl worker --detach*
 	The worker does not start at boot. It survives logout unless systemd has
 	*KillUserProcesses=yes*.
+
+Under WSL2, the worker stops with its jobs after the last WSL terminal closes. Start WSL, and repeat
+*gpl init*.
 
 A stopped peer without a service gets its last options and CUDA_VISIBLE_DEVICES again, and a
 coordinator stays one. gpl 0.3.0 did not record them. An installed service has its own options.

@@ -42,6 +42,34 @@ warns of that, unless it reaches the cluster through a system worker, here or th
 The account that runs any other peer, root on that machine, and a holder of the shared key
 are administrators too.
 
+To submit jobs from a machine with the role worker, join there in your own name too. Use another
+account than the worker's, because its jobs could read your key.
+
+# WHAT A WORKER MACHINE CAN READ
+
+A machine with the role worker, including a pool's, gets the whole replicated log. Files are not in
+the log, and their hashes give no access to them. The values of *--env* and Python arguments are
+encrypted there. The machine receives them only for a job that is assigned to it. These limits
+remain:
+
+- Any job may be assigned to it, because it can claim any name, labels and hardware. It then also
+  reads the output files that this job names with *--data*. A *--notify* command is a job with its
+  subject's files and variables.
+- Encryption starts when you first invite a worker or add a pool. The values of earlier jobs are
+  readable until the cluster forgets those jobs and compacts its log.
+- Until every machine runs gpl 0.3.0 or later, nothing is encrypted, and a hash gives access to files.
+- The rest of a job's description is readable: its command line, *--notify* command, name, paths,
+  launcher settings and error messages, the names of its variables and function, and the total size
+  of the encrypted values.
+- Files are stored by their hashes, so a worker or a user can test whether the cluster has a file
+  whose exact content they guess. Pass a short password with *--secret*, not in a file.
+- A former administrator's machine can still decrypt the jobs from before its revocation. A machine
+  that has the shared key can decrypt all jobs from before *gpl key rotate*.
+
+At most 500 administrators' machines get the key. Any others run encrypted jobs, but cannot rerun
+them or show their options. A job's values can no longer be decrypted once administrators' machines
+have been added or revoked 4,096 times.
+
 # LIMITS
 
 _NAME_ has 1 to 63 ASCII letters, digits, dots, underscores and hyphens, and starts with a

@@ -124,12 +124,17 @@ A job is refused with exit code 2 if it would use one of these defaults before y
 
 An upload from outside the project also needs permission if a link, a Python environment or
 a pixi manifest leads there that is part of the repository or that a job returned. Its key is *upload*.
+*gpl* resolves links before every upload, including those of *gpl rerun* and *gpl dev --sync*. A path
+that you type needs no permission, and neither does your own untracked environment or link. git
+determines what is part of the repository, so a _.venv_ from an archive counts as your own. Delete it
+first.
 
 A job file needs no permission. *gpl* prints once which outside paths, secrets and variables
 it takes, and once that a default of *label* chooses machines.
 
 Each permission is a line in _~/.config/gpl/trusted-projects_, with the project's directory,
-the key and the value, separated by tabs. The file may have up to 16 MiB.
+the key and the value, separated by tabs. The file may have up to 16 MiB. A changed value needs a new
+permission. To withdraw one, delete its line.
 
 # EXAMPLE
 

@@ -29,6 +29,11 @@ the rank that failed first and takes its outcome, regardless of the launcher's e
 and SIGUSR2 are forwarded to the command on every node. In *gpl get* and *gpl exec*,
 _JOB_._N_ selects node _N_.
 
+In an array or a grid, *12.3* selects all nodes of task 3, and *12.3.1* only its node 1. *gpl exec* and
+*gpl forward* use node 0 unless you name another, *gpl compare* reads node 0, and *--data* takes whole
+tasks. *--array %N* and *--max-failures* count tasks, not nodes. A project's default for *nodes* does
+not apply to arrays and grids.
+
 # ENVIRONMENT
 
 Every node receives these variables. Values set with *--env* take precedence. A command

@@ -15,7 +15,7 @@ gpl-pool - start workers on Slurm or Kubernetes while jobs need them
 
 A pool requests allocations for queued jobs from its _engine_, Slurm or Kubernetes, and
 starts an ephemeral worker in each; see *gpl-worker*(1). The workers have the label
-*pool*=_NAME_. See _docs/pools.md_ and _docs/kubernetes.md_.
+*pool*=_NAME_. See _docs/pools.md_.
 
 The peer that receives *gpl pool add* drives the pool: it runs *sbatch* or *kubectl* with
 its own account and environment. The pool is deleted if that peer leaves the cluster.

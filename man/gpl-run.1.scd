@@ -757,7 +757,7 @@ A job gets only GPUs that its framework build supports. *gpl* compares the build
 ROCm version with the driver, and its architectures with each card. It checks the
 frameworks that the job names, or else the first GPU build among torch, jax, tensorflow,
 mlx, cupy, onnxruntime and tensorrt in its environment. *--no-build-check* and, for
-ROCm builds, *HSA_OVERRIDE_GFX_VERSION* turn this off. The table is in _docs/gpu-compatibility.md_.
+ROCm builds, *HSA_OVERRIDE_GFX_VERSION* turn this off. See FRAMEWORK BUILDS in *gpl-devices*(1).
 
 Beside a discrete card of an acceptable kind, an integrated GPU is assigned only with
 *--gpu-model*. A card in exclusive compute mode is shared only through MPS.
@@ -766,7 +766,10 @@ Beside a discrete card of an acceptable kind, an integrated GPU is assigned only
 *CUDA_VISIBLE_DEVICES* with *CUDA_DEVICE_ORDER=PCI_BUS_ID*, *ROCR_VISIBLE_DEVICES* with
 *HIP_VISIBLE_DEVICES*, or *ZE_AFFINITY_MASK* with *ZE_FLAT_DEVICE_HIERARCHY=COMPOSITE*. A
 job that ignores or changes them can use GPUs assigned to other jobs, unless its worker
-has *hide_other_gpus*; see *gpl.toml*(5).
+has *hide_other_gpus*; see *gpl.toml*(5). *gpl* warns of options that overwrite them: *--num_gpus*,
+*--include* and *--exclude* of deepspeed, and *--gpu_ids* of accelerate. Beside an AMD card, an
+NVIDIA job gets the same value in *HIP_VISIBLE_DEVICES*, as Ray requires. An Intel card with two
+tiles is one device.
 
 ## The check of framework builds
 
@@ -784,7 +787,7 @@ CUDA or ROCm version
 
 NVIDIA architectures
 	torch's *ATen/cuda/CUDAConfig.h*, TensorFlow's *build_info.py*, or else the table in
-	_docs/gpu-compatibility.md_.
+	*gpl-devices*(1).
 
 AMD architectures
 	The rocBLAS files that a torch wheel bundles.
@@ -848,7 +851,8 @@ inside the project are imported from the job's copy. *GPL_FOLDER* is the job's d
 
 A machine cannot run the job if the environment is built for another architecture, if its
 wheels need a newer C library, or if the matching Python is missing. The job is rejected,
-with the reason, if no machine is left.
+with the reason, if no machine is left. Without a lock file, *gpl run* and *gpl submit* then print
+commands that use a similar environment on a worker, or *uv run --isolated*.
 
 *--framework* is checked against the job's own environment only. The exception is a pyenv
 environment that lacks the framework, which is skipped with a notice. A GPU job is
@@ -1010,9 +1014,15 @@ is *.gpl/image.sif* in the job's directory.
   *{port}*, signals, limits and measurements work as usual. An image adds no isolation.
 - podman and Docker get only the job's GPUs, except under WSL2. apptainer has the same
   device nodes as a job without an image.
+- For NVIDIA cards, podman needs version 4.1 and a file from *nvidia-ctk cdi generate*. Docker needs
+  the NVIDIA Container Toolkit, and version 28.2 if that is in CDI mode.
+- podman and Docker get no InfiniBand devices.
+- *gpl* does not know the architecture of an image in a registry. In a cluster of several
+  platforms, pass *--platform*.
 - With *--nodes*, each node has one container for its launcher, its ranks and *gpl rsh*.
   Such a job, like a session, needs gpl 0.4.0 on every machine. The *gpl* binary is mounted
-  into the container, so it must be the static build.
+  into the container, so it must be the static build. The image must contain the launcher. Raise
+  *--start-timeout* if a node must first pull a large image.
 - *gpl exec* starts another container of the same image, with the same mounts, except in a
   session. A *--notify* command runs outside the image.
 - Under podman the command runs as the container's root, which is the worker's account. A
@@ -1020,7 +1030,7 @@ is *.gpl/image.sif* in the job's directory.
   known only from samples.
 - Rootless podman cannot run in a job's private mounts. A worker with *isolate_jobs*, or a
   rootless one with *hide_other_gpus*, offers neither podman nor Docker. Its apptainer
-  needs user namespaces.
+  needs user namespaces, and under the system worker a _/dev/fuse_ that every account can open.
 - podman that runs as root creates its own cgroup, outside the job's limits.
 - The names of podman's containers start with "gpl-". One remains if its job's supervisor is
   killed, or if podman takes over 30 seconds to remove it.
@@ -1152,6 +1162,17 @@ this. The project's other files normally do not count. An overlay has two visibl
 - If the worker is not root, the job runs in a user namespace. It keeps its user and its
   group permissions, but other users' files appear to belong to nobody, and set-user-ID
   programs such as sudo gain no privileges.
+
+## Prefetching
+
+While its GPUs are busy, a worker fetches and unpacks the files of up to four queued GPU jobs that
+it will probably run next. This covers the directory, *--data*, an uploaded environment, and the
+checkpoint of a job with one task. The job stays in the queue, and may still run elsewhere.
+
+A prefetch pauses while the worker fetches the files of an assigned job. Each transfer or unpacking
+takes at most a quarter of the free space above 15% of the disk, or above 15 GiB if that is less.
+Below that mark, the prefetched files are deleted. After four wrong guesses, the worker stops until
+it gets another GPU job. See *prefetch* in *gpl.toml*(5).
 
 # ABSOLUTE PATHS
 

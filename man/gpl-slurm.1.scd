@@ -289,6 +289,31 @@ because such a job may have no cluster.
 Only Snakemake's query is supported: *sacctmgr* [*-n*] [*-s*] *list user* _NAME_
 *format=account*[%_WIDTH_]. It prints the accounts of that user's jobs, and *SBATCH_ACCOUNT*.
 
+# TOOLS
+
+Put the links on your *PATH*, and keep the working directory and the Python environment on the
+shared file system. _docs/internals/testing.md_ lists the tested versions.
+
+submitit
+	*AutoExecutor* chooses Slurm, because it finds *srun*.
+
+Snakemake
+	Pass *--slurm*, or *--executor slurm* from version 8. If the workflow sets *slurm_account*,
+	export the same name as *SBATCH_ACCOUNT*. The efficiency report lists job steps, which gpl does
+	not record; use *sacct -o JobID,Elapsed,TotalCPU,MaxRSS*.
+
+dask-jobqueue
+	Use *SLURMCluster*. Its workers connect back through its *interface*.
+
+Parsl
+	Use *SlurmProvider*, with *SrunLauncher* for several nodes. A block takes whole machines unless
+	you pass *exclusive=False*.
+
+Nextflow
+	Set *process.executor* to slurm in _nextflow.config_.
+
+Toil, batchtools and batchspawner can also read the output of these commands.
+
 # SEE ALSO
 
 *gpl-sbatch*(7), *gpl-run*(1), *gpl-pool*(1)

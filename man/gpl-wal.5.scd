@@ -322,7 +322,7 @@ and the peer has not run since. Do not restore an older backup while other voter
 alive. It may lack a later vote, or entries that a majority depends on.
 
 After restoring a whole state directory, remove its file _peer/inode_; see
-*gpl-worker*(1). _docs/backup.md_ has the steps.
+*gpl-worker*(1). _docs/operating.md_ has the steps.
 
 ## If the other voters form a majority
 

@@ -63,6 +63,10 @@ that both can connect to relays their encrypted traffic. A relay carries at most
 connections, 256 of them from one peer, and buffers 64 KiB in each direction of each. The
 nodes of a job with *--nodes* are never relayed.
 
+A relay may have the role worker. It sees which peers communicate, when and how much, and can delay
+or cut their connections. It cannot read or change their traffic. It relays only between peers that
+have a direct link to it, and never to another address.
+
 With up to 16 permanent peers, each keeps a link to every other. In a larger cluster at
 feature level 4, only the voters and two _standbys_ do. The others connect to each other on
 demand, and receive changes of the cluster state late unless they need them. A command on
@@ -96,6 +100,13 @@ noticed only if the driver lists its processes, which it may not do in a contain
 WSL. There, a card that stays full for two samples while commands of under a second follow
 each other on it counts as busy until it has been seen without a job. If that turns out to
 be wrong, the rule is off for an hour.
+
+On a GH200 or GB200, the driver counts the file cache of Linux as used memory. On a GB10, it reports
+no total. On these cards, *gpl* counts only the processes that nvidia-smi lists, so a worker in a
+container misses those outside it.
+
+A card is unavailable until its NVLink fabric is ready. Older cards and drivers do not report that
+state, so start the worker after _nvidia-fabricmanager.service_, as the system unit does.
 
 If *CUDA_VISIBLE_DEVICES* is set and not empty, the worker offers only the NVIDIA cards
 that it selects, unless *--offer* or *devices* is given.
@@ -220,11 +231,31 @@ inside a Slurm job, which could end while the worker still runs.
 The worker rejects a state directory that was copied, restored or moved to another disk,
 because running it beside the original would run jobs twice. If the original is
 permanently gone, delete _peer/inode_ in the directory. On a file system with unstable
-inode numbers, such as FAT or sshfs, write *any* into that file. See _docs/backup.md_.
+inode numbers, such as FAT or sshfs, write *any* into that file. See _docs/operating.md_.
 
 A copy of a whole disk is detected only when the two peers meet. The later one then exits
 and prints both addresses. A copy taken while an array was running may repeat the tasks
 that were running at that time.
+
+# RESTORING A CLUSTER
+
+_docs/operating.md_ has the commands that back up and restore one machine. In a cluster, that
+machine's queue replaces those of the others, which keep their identities, logs and output files.
+
+. Stop the worker on every machine.
+. Restore the machine with the newest backup.
+. Run *gpl peers recover* there as an administrator, even if it is the leader. The other workers
+  must still be stopped.
+. Start the other workers. First restore those whose state is damaged from their own backups.
+. Remove each machine that has neither its state nor a backup with *gpl peers forget*, and add it
+  again.
+
+The queue lacks the jobs that were submitted after the backup, and their numbers can be used again.
+If they have ended, their unfetched output files become local runs on the machines that store them;
+see *gpl-history*(1).
+
+The worker, *gpl status* and *gpl doctor* warn for a day that revocations and key rotations must be
+repeated. *gpl* cannot notice that a whole disk or virtual machine was rolled back.
 
 # THE KEEPER
 
@@ -235,7 +266,8 @@ pause. The keeper exits when it has neither a peer nor a started job.
 
 If the keeper is killed, each job's guard (see *gpl-run*(1)) terminates the job, which is
 reported as lost. If the keeper and a guard are killed at the same time, that job's
-processes may keep running.
+processes may keep running. *--on-loss restart* then looks for survivors, and misses one that has
+both cleared its environment and left the job's directory.
 
 # RESTARTING AND UPGRADING
 
@@ -258,6 +290,16 @@ releases can no longer be peers. To prevent that, set *max_feature_level* in
 *gpl.toml*(5).
 
 ## Mixed versions
+
+The feature level determines which options jobs can use. It is 5 for 0.4.0, 4 for 0.3.0, 3 for 0.2.0
+and 1 for 0.1.0; *gpl-protocol*(7) lists what each adds. A job with a newer option is refused, and
+the error names the machines to upgrade. A retired machine holds the level back until
+*gpl peers forget*.
+
+Until the level is 5 and every keeper runs 0.4.0, a job gets only the current directory, and loses
+what it writes to _../_. From a subdirectory, git shows it only the state at submission, and *gpl*
+warns once. *--same-path* and options that name a place above the job's directory need level 5.
+Older clients download _../x_ as _.gpl-parent-1/x_.
 
 The level rises within seconds of the last machine's upgrade, and at once on a single
 machine. It never decreases. An unreachable peer counts with the version that it last
@@ -461,13 +503,33 @@ Jobs keep running when the worker stops or restarts. Logging out may end them. T
 _~/Library/Logs/gpl-worker.log_. launchd restarts a failing worker every 10 seconds, even
 if its configuration is invalid. The agent's file also sets the jobs' *PATH*.
 
+launchd does not tell the worker why it is stopped. At shutdown, a job may therefore be killed
+before its grace period ends, and then resumes from its last periodic checkpoint.
+
+A running job or a warm Python interpreter prevents idle sleep, but closing the lid still suspends
+the Mac. If macOS 15 blocks the agent's access to the local network, start the worker from Terminal
+or ssh.
+
 # ISOLATION
 
 The system worker runs each owner's jobs under a separate account without capabilities.
 This needs _gpl-helper.socket_, Linux 5.12, and _/var/lib/gpl_ on a file system with
 ID-mapped mounts, such as ext4 or XFS. Otherwise the worker takes no jobs, unless
-*isolate_jobs* is false in *gpl.toml*(5). It checks again every few seconds. See
-_docs/isolation.md_.
+*isolate_jobs* is false in *gpl.toml*(5). It checks again every few seconds. The
+kernel must allow user namespaces, and NFS and overlayfs have no ID-mapped mounts.
+
+A generated account is named gpl-_NUMBER_, and has a user ID from 2,100,000,000 to 2,109,999,999.
+Keep that range free. Its jobs have these rights:
+
+- They can write to their private copy, to *TMPDIR*, and to their home in
+  _/var/lib/gpl/accounts/UID/home_. *gpl* never deletes a home by itself, even in *gpl leave*; see
+  *gpl-data*(1).
+- They have the groups of the user *gpl*, including video and render. To share data with all jobs,
+  add *gpl* to a group and restart the worker.
+- They can run *gpl* as their owner, but never as an administrator.
+- They cannot read the worker's keys and state, or other owners' files, output, secrets and memory.
+  Set-user-ID programs gain no privileges.
+- They share the network, _/tmp_, _/dev/shm_, disk space and the process list.
 
 Jobs run in an instance of _gpl-helper@.service_, the only part that runs as root. Settings
 that restrict all jobs together, such as *MemoryMax=* or *DeviceAllow=*, belong in that
@@ -708,12 +770,17 @@ is disabled.
 
 As process 1 of a container, the worker reaps orphaned processes.
 
+To try a cluster on one machine, give each further worker its own *XDG_CONFIG_HOME* and
+*XDG_STATE_HOME*.
+
 # EXAMPLES
 
 ```
 gpl worker --detach
 gpl worker --join --detach
 gpl worker --offer cuda:0 --cpus 8 --memory 24Gi
+gpl worker --ephemeral --join=login1 --idle-timeout 10m
+gpl invite spot --role worker | ssh spot1 gpl worker --ephemeral --ticket-file - --detach
 ```
 
 # SEE ALSO

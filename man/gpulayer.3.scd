@@ -39,7 +39,12 @@ Without a cluster, calls run on this machine. The results of a map then arrive a
 and *submit* blocks while every CPU is running a call. *spawn*, and keywords that need a
 cluster, use a private queue instead; see *gpl*(1).
 
-A remote function can make remote calls; see NESTED CALLS.
+A remote function can make remote calls; see NESTED CALLS. It has no terminal, so to debug it, call
+it directly in a script that runs under *gpl run -t*. Calls can be made from threads, and from the
+worker processes of multiprocessing, joblib, Dask and a torch DataLoader.
+
+*gpl ls*, *gpl get* and *gpl exec* see a call's files while it runs. If the files of _out_ cannot be
+downloaded, the call raises *Error*. In a map, the last result does.
 
 # API
 
@@ -60,8 +65,10 @@ A remote function can make remote calls; see NESTED CALLS.
 
 	Calls that take up to 50 ms on average wait on a worker, and return to the queue if it
 	fails. Such a call can be listed as queued for about 200 ms after it has started. This does
-	not apply to spawned, nested or streamed calls, nor to those with _out_. _assign_ahead_=True
-	also covers longer calls, without that protection; see *--assign-ahead* in *gpl-run*(1).
+	not apply to spawned, nested or streamed calls, nor to those with _out_. Waiting calls share
+	the fate of the worker's running jobs if the caller's peer fails too, or cannot reach the
+	restarted worker's cluster within two minutes. _assign_ahead_=True also covers longer calls, without
+	that protection; see *--assign-ahead* in *gpl-run*(1).
 
 	With _stream_=True, the large arguments and the large result of a single call pass
 	between this program and the worker's memory, without being stored. Such a job cannot
@@ -344,7 +351,9 @@ it, or if a service or an actor of the main program is in its way.
 
 A caller is waiting while any of its threads is in *remote*, *result*, *exception*,
 *await*, *spawn*, an actor's *close*, the iterator of a map or stream, or *wait* or *as_completed* of
-concurrent.futures. A wait with a _timeout_ argument does not count, nor does polling.
+concurrent.futures. A wait with a _timeout_ argument does not count, nor does polling. Neither does a
+caller with a running thread or a pending asyncio timer, so its call stays queued. To avoid such a
+wait, request GPUs only for the inner function.
 
 Lending and the detection of deadlocks need gpl 0.3.0 on every machine. A machine with the
 role worker refuses nested calls. The jobs of an ephemeral worker do not find its peer, so
@@ -478,6 +487,9 @@ default. The job requires a build of the framework that supports that device; se
 
 # TYPES
 
+mypy 1.0 or newer and pyright check options, arguments and results without a plugin. They accept a
+Future as the first or second positional argument. Elsewhere, write typing.cast(Any, future).
+
 *Function*[str], *Actor*, *ActorMethod*, *Future*[str] and *Stream*[str] can be used in
 annotations. The first three accept any arguments. The decorators return subtypes of
 *Function* and *ActorMethod* that keep the parameters.
@@ -521,6 +533,11 @@ resolvers and callbacks are copied to the worker, where *on_job_start* and *on_j
 In the task, *sys.argv* has the overrides of that run and no *--multirun*, so the ranks that
 Lightning starts join the run. A run cannot start another sweep of its own script with
 this launcher.
+
+The launcher is for Hydra 1.3. The sweeper receives each return value. A failed run fails the
+command after the other runs of its batch have ended, and Ctrl-C cancels the unfinished ones.
+*${oc.env:NAME}* is resolved on the worker, so pass the variable with *hydra.launcher.env=[NAME]*. Add
+_multirun/_ to _.gitignore_, or later jobs upload it.
 
 # ENVIRONMENT
 
