@@ -80,7 +80,8 @@ stage power faults '100 power cuts' packages=e2fsprogs \
   pytest_file test_power_cuts.py POWER_CUTS=100
 
 stage stacks ecosystem 'Real ML programs on several hosts' \
-  watches="$(layers gang probe client/environments) tests/stacks/* docs/ml-recipes.md docs/examples/*" -- suite stacks
+  watches="$(layers gang probe client/environments) tests/stacks/* docs/examples/* \
+    docs/training.md docs/inference.md docs/environments.md docs/python.md" -- suite stacks
 stage paths ecosystem 'Paths in Blender, CMake, Lightning and uv, and 400 generated commands. Needs root' \
   watches="$(layers artifact attempt client/inputs client/downloads) tests/paths/* tests/e2e/*project* tests/e2e/*at_home*" \
   -- suite paths
@@ -88,7 +89,8 @@ stage continuity ecosystem 'GROMACS and Blender across interruptions, and the tr
   watches="$(layers peer/execution peer/storage peer/results attempt/keeper jobspec/rerun) tests/continuity/*" \
   -- suite continuity
 stage programs ecosystem 'llama.cpp, R, Blender and ffmpeg on unequal workers, and uv and pixi as at home. Needs root' \
-  watches="$(layers probe/programs probe/python client/environments) tests/programs/* docs/programs.md" -- suite programs
+  watches="$(layers probe/programs probe/python client/environments) tests/programs/* \
+    docs/environments.md docs/rendering.md docs/simulation.md" -- suite programs
 stage servers ecosystem 'llama-server, Jupyter and TensorBoard as services, and the long timers of services' \
   watches='src/*service* include/*service* src/net/tunnel/* tests/servers/* docs/services.md' -- suite servers
 stage daily ecosystem 'code-server, TensorBoard, uv and pixi. Also expiry and lost Python values' \

@@ -19,50 +19,36 @@ extra:
 
 # Paths start at the root of the repository. Workloads come before frameworks.
 nav:
-  - Start:
+  - Guide:
       - Overview: README.md
-      - docs/quick-start.md
-      - docs/installing.md
-      - docs/connecting.md
+      - docs/workstation.md
+      - docs/servers.md
+      - docs/lab.md
       - docs/concepts.md
-      - docs/slurm.md
       - docs/comparison.md
       - docs/benchmarks.md
       - CHANGELOG.md
   - Workloads:
-      - docs/commands-and-files.md
-      - docs/programs.md
-      - docs/arrays-and-pipelines.md
-      - docs/experiments.md
-      - Python functions: docs/python.md
-      - Lock files: docs/lock-files.md
-      - docs/distributed-jobs.md
-      - docs/services.md
+      - docs/training.md
+      - docs/inference.md
+      - docs/rendering.md
+      - docs/simulation.md
+      - docs/data-processing.md
       - docs/examples/README.md
-      - docs/projects.md
-      - docs/dev.md
-      - docs/debugging.md
-      - docs/failures.md
+  - Jobs:
+      - docs/jobs.md
+      - docs/environments.md
+      - docs/gpus.md
+      - docs/python.md
+      - docs/services.md
+      - docs/slurm.md
       - docs/troubleshooting.md
-  - Frameworks:
-      - docs/gpus-and-frameworks.md
-      - docs/ml-recipes.md
-      - docs/gpu-compatibility.md
-      - docs/gpu-devices.md
-      - docs/containers.md
   - Clusters:
-      - docs/cluster.md
-      - docs/ssh.md
+      - docs/installing.md
+      - docs/operating.md
       - docs/pools.md
-      - docs/kubernetes.md
-      - docs/platforms.md
-      - docs/monitoring.md
-      - docs/members.md
-      - docs/fair-share.md
-      - docs/isolation.md
+      - docs/failures.md
       - docs/security.md
-      - docs/backup.md
-      - docs/upgrading.md
   - Man pages: man  # pages.py replaces this with the list of pages.
   - Internals:
       - Overview: docs/internals/README.md
@@ -89,6 +75,7 @@ nav:
       - docs/internals/services.md
       - docs/internals/sessions.md
       - docs/internals/pools.md
+      - docs/internals/terminal.md
       - docs/internals/web.md
       - docs/internals/measurements.md
       - docs/internals/platforms.md

@@ -13,7 +13,7 @@ PAGES = [README, ROOT / "CONTRIBUTING.md", ROOT / "CHANGELOG.md", *sorted(DOCS.r
 RECIPES = ROOT / "scripts" / "recipes"
 
 # The shell examples of these pages install software or need a build tree, so they are not recipes.
-PAGES_WITHOUT_RECIPES = {"benchmarks.md", "installing.md", "upgrading.md"}
+PAGES_WITHOUT_RECIPES = {"benchmarks.md", "installing.md"}
 EXAMPLES = DOCS / "examples" / "README.md"
 GUIDES = [README, EXAMPLES, *(page for page in sorted(DOCS.glob("*.md")) if page.name not in PAGES_WITHOUT_RECIPES)]
 SETUP_COMMANDS = "scripts/build && build/gpl run -- echo hello\nscripts/test\n"  # .ci/run executes these
@@ -74,10 +74,22 @@ def flags_in_man_page(command):
 
 # Examples
 
-def shown_part(recipe):
-    part = re.search(r"^# >>> docs\n(.*?)^# <<< docs$", (RECIPES / recipe).read_text(), re.MULTILINE | re.DOTALL)
-    assert part, f"{recipe} has no lines between '# >>> docs' and '# <<< docs'"
-    return part[1]
+def shown_parts(recipe):
+    """Returns the code of each block. A page omits the ending with which a recipe records an expected failure."""
+    parts = re.findall(r"^# >>> docs\n(.*?)^# <<< docs$", (RECIPES / recipe).read_text(), re.MULTILINE | re.DOTALL)
+    assert parts, f"{recipe} has no lines between '# >>> docs' and '# <<< docs'"
+    return [part.replace(" || code=$?\n", "\n") for part in parts]
+
+
+def commands_in(block):
+    """In a transcript, those are the lines with a prompt and their continuation lines."""
+    if block["language"] == "sh":
+        return block["code"]
+    return "".join(re.findall(r"^\$ ((?:.*\\\n)*.*\n)", block["code"], re.MULTILINE))
+
+
+def test_the_output_in_a_transcript_is_not_taken_for_commands():
+    assert commands_in(CODE_BLOCK.match("```console\n$ a \\\n  b\noutput\n$ c\n```")) == "a \\\n  b\nc\n"
 
 
 @pytest.mark.parametrize("page", GUIDES, ids=name_of)
@@ -85,15 +97,18 @@ def test_every_shell_example_is_a_recipe_or_says_why_it_is_not_run(page):
     for block in CODE_BLOCK.finditer(page.read_text()):
         kind, _, value = (block["comment"] or "").partition(": ")
         if kind == "recipe":
-            assert block["code"] == shown_part(value)
+            assert commands_in(block) in shown_parts(value)
         elif block["language"] in ("", "sh", "bash", "shell", "console") and block["code"] != SETUP_COMMANDS:
             # tests/stacks runs the examples of the kind "stack".
-            assert kind in ("not run", "stack"), f"add <!-- recipe: NAME --> or <!-- not run: REASON --> above:\n{block['code']}"
+            assert kind in ("not run", "stack"), \
+                f"add <!-- recipe: NAME --> or <!-- not run: REASON --> above:\n{block['code']}"
 
 
-def test_every_recipe_is_shown():
-    comments = {block["comment"] for page in GUIDES for block in CODE_BLOCK.finditer(page.read_text())}
-    assert [recipe.name for recipe in RECIPES.iterdir() if f"recipe: {recipe.name}" not in comments] == []
+@pytest.mark.parametrize("recipe", sorted(path.name for path in RECIPES.iterdir()))
+def test_one_page_shows_all_parts_of_a_recipe_in_order(recipe):
+    shown = [[commands_in(block) for block in CODE_BLOCK.finditer(page.read_text())
+              if block["comment"] == f"recipe: {recipe}"] for page in GUIDES]
+    assert shown_parts(recipe) in shown
 
 
 def test_every_example_program_is_linked_and_has_a_command_that_the_stacks_stage_runs():
@@ -137,11 +152,7 @@ def test_a_wrong_command_or_flag_in_an_example_is_found(helps):
 @pytest.mark.parametrize("page", PAGES, ids=name_of)
 def test_examples_use_only_commands_and_flags_that_exist(helps, page):
     examples = [span for span in CODE_SPAN.findall(prose(page)) if span.startswith("gpl ") and page in GUIDES]
-    for block in CODE_BLOCK.finditer(page.read_text()):
-        if block["language"] == "sh":
-            examples.append(block["code"])
-        else:  # A transcript, a diagram or another language: only lines with a prompt are commands.
-            examples += re.findall(r"^\$ (.*)", block["code"], re.MULTILINE)
+    examples += map(commands_in, CODE_BLOCK.finditer(page.read_text()))
     assert unknown_commands_and_flags("\n".join(examples), helps) == []
 
 
@@ -156,7 +167,7 @@ def links(page):
 
 
 def anchors(page):
-    """Returns the anchors that GitHub generates for the headings of a page."""
+    """Returns the anchors that GitHub generates for the headings of a page, and the website for a man page."""
     found = set()
     for heading in re.findall(r"^#+ +(.*)", prose(page), re.MULTILINE):
         title = re.sub(r"\]\([^)]*\)", "", heading).strip().lower()
@@ -172,8 +183,14 @@ def anchors(page):
 @pytest.mark.parametrize("page", PAGES, ids=name_of)
 def test_links_and_anchors_exist(page):
     broken = [f"{path}#{anchor}" for path, anchor in links(page)
-              if not path.exists() or (anchor and path.suffix == ".md" and anchor not in anchors(path))]
+              if not path.exists() or (anchor and path.suffix in (".md", ".scd") and anchor not in anchors(path))]
     assert broken == []
+
+
+def test_the_pages_that_the_man_pages_name_exist():
+    text = "".join(page.read_text() for page in (ROOT / "man").glob("*.scd"))
+    named = re.findall(r"docs/[\w/-]+\.md", text)
+    assert named and [path for path in named if not (ROOT / path).exists()] == []
 
 
 def test_every_page_is_linked_from_the_readme_or_the_index_of_its_directory():
@@ -225,7 +242,7 @@ def test_the_job_file_page_has_every_key(helps):
 
 
 def test_the_exit_codes_of_the_guide_are_in_gpl_1():
-    table = (DOCS / "commands-and-files.md").read_text().split("## Exit codes")[1].split("## ")[0]
+    table = (DOCS / "jobs.md").read_text().split("## Exit codes")[1].split("## ")[0]
     codes = re.findall(r"\d+(?:\+N)?", " ".join(re.findall(r"^\|([^|]*)\|", table, re.MULTILINE)))
     assert "125" in codes
     assert [code for code in codes if f"\n*{code}*\n" not in man("gpl.1")] == []

@@ -95,7 +95,7 @@ def test_a_service_that_is_stopped_while_idle_is_not_a_queued_job(peer, run):
 def test_prometheus_scrapes_with_the_configuration_of_the_guide(lab1, run):
     web = lab1.place.start("web", "--no-open", "--port", "0", "--token-file", run.base / "token")
     target = urllib.parse.urlsplit(web.stdout.readline().decode()).netloc
-    guide = re.search(r"```yaml\n(.*?)```", (ROOT / "docs" / "monitoring.md").read_text(), re.S)[1]
+    guide = re.search(r"```yaml\n(.*?)```", (ROOT / "docs" / "operating.md").read_text(), re.S)[1]
     guide = guide.replace("127.0.0.1:7480", target).replace("/var/lib/prometheus/gpl-token", str(run.base / "token"))
     (run.base / "prometheus.yml").write_text("global: {scrape_interval: 2s}\n" + guide)
     shutil.copy(RULES, run.base)

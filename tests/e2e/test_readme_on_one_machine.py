@@ -1,26 +1,22 @@
 """An ordinary user types the README's commands in order, on one machine with nothing set up."""
 import pathlib
 import re
+import shutil
 import socket
 import subprocess
 
 import pytest
-from conftest import NOBODY, ROOT, as_nobody, require
+from conftest import NOBODY, as_nobody, require
 from empty_servers import provide
 from fake_gpus import FakeGpus
-
-PROJECT = {"train.py": "open('model.pt', 'w').write(str(__import__('os').listdir('images')))",
-           "transcode.sh": "mkdir out; touch out/a.mp4", "score.sh": "mkdir scores; touch scores/$GPL_TASK_ID",
-           "rates.txt": "1\n2", "train.sh": "mkdir models; touch models/$1", "a.txt": "5", "b.txt": "7",
-           "prepare.sh": "echo 1 > clean.csv", "report.sh": "wc -l < clean.csv > report.txt",
-           "stats.py": "def mean(path, scale=1): return float(open(path).readline()) * scale"}
+from test_docs import CODE_BLOCK, EXAMPLES, README, commands_in
 
 
 def readme_commands():
-    """.ci/run types the build, and `gpl init` names a second machine."""
-    blocks = re.findall(r"```sh\n(.*?)```", (ROOT / "README.md").read_text().partition("## Performance")[0], re.DOTALL)
-    return [line for block in blocks if "needs a second machine" not in block for line in block.splitlines()
-            if not line.startswith(("scripts/build", "gpl init ssh://"))]
+    """.ci/run types the build, the test copies the project, and `gpl init` names other machines."""
+    code = "".join(map(commands_in, CODE_BLOCK.finditer(README.read_text().partition("## Performance")[0])))
+    return [line for line in code.replace("\\\n", "").splitlines()
+            if not line.startswith(("scripts/build", "cp -r docs/", "gpl init ssh://"))]
 
 
 def as_ordinary_user(run):
@@ -48,16 +44,13 @@ def test_every_command_works(run):
     FakeGpus(run, 1)
     (run.config / "gpl/gpl.toml").unlink()
     (run.config / "gpl").rmdir()
-    for name, text in PROJECT.items():
-        (run.work / name).write_text(text + "\n")
-    (run.home / "datasets/images").mkdir(parents=True)
-    (run.home / "datasets/images/cat.png").touch()
+    shutil.copytree(EXAMPLES.parent / "classifier", run.work, dirs_exist_ok=True)
     user = as_ordinary_user(run)
     run.give_to_nobody()
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
     lines = [line.replace("8000", str(port)) for line in readme_commands()]
-    assert len(lines) >= 14
+    assert len(lines) >= 10
     script = []
     for line in lines:
         if not line.startswith(("gpl dev", "gpl forward", "gpl web")):
@@ -80,6 +73,5 @@ def test_every_command_works(run):
         process.terminate()
         process.wait()
     assert script == []
-    assert (run.work / "model.pt").read_text() == "['cat.png']" and (run.work / "report.txt").read_text() == "1\n"
-    assert len(list((run.work / "scores").iterdir())) == 100
+    assert (run.work / "out/metrics.csv").read_text().endswith("3,0.3360,0.855\n")
     assert run.command(*user, run.gpl, "leave", "--end-jobs").returncode == 0

@@ -1,4 +1,4 @@
-"""The procedures of docs/backup.md, with rootless workers."""
+"""The backup procedures of docs/operating.md and gpl-worker(1), with rootless workers."""
 import contextlib
 import shutil
 

@@ -1,4 +1,4 @@
-"""The procedures of docs/backup.md."""
+"""The backup procedures of docs/operating.md and gpl-worker(1)."""
 from machine import poll
 
 BACK_UP = """set -e

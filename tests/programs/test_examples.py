@@ -1,4 +1,4 @@
-"""The examples of docs/programs.md, on workers that have none of the user's files."""
+"""The manual's examples of programs other than Python, on workers that have none of the user's files."""
 import os
 import pathlib
 
@@ -7,6 +7,7 @@ from locked_projects import site, write_files
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 ENVIRONMENTS = os.environ["GPL_PROGRAMS"]
+PAGES = [ROOT / "docs" / name for name in ("environments.md", "rendering.md", "simulation.md")]
 SCENE = """import bpy
 scene = bpy.context.scene
 scene.render.engine, scene.cycles.samples, scene.cycles.use_denoising = "CYCLES", 1, False
@@ -38,7 +39,7 @@ def shell(machine, script):
 
 
 def example(word):
-    [line] = [line for line in (ROOT / "docs/programs.md").read_text().splitlines()
+    [line] = [line for page in PAGES for line in page.read_text().splitlines()
               if line.startswith("gpl ") and word in line]
     return line
 

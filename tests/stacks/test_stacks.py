@@ -1,6 +1,6 @@
 """Real ML programs, submitted from a laptop to two workers that see none of its files. GPL_STACKS_ENV has them.
 
-The shell examples of docs/ml-recipes.md run here as they are written.
+The manual's shell examples with the marker "stack" run here as they are written.
 """
 import json
 import os
@@ -63,8 +63,9 @@ def shell(machine, script):
 
 
 def recipe(name):
-    page = (ROOT / "docs" / "ml-recipes.md").read_text()
-    return re.search(f"<!-- stack: {name} -->\n```sh\n(.*?)```", page, re.DOTALL)[1]
+    pages = "".join(page.read_text() for page in (ROOT / "docs").glob("*.md"))
+    [code] = re.findall(f"<!-- stack: {name} -->\n```sh\n(.*?)```", pages, re.DOTALL)
+    return code
 
 
 def results(done):
@@ -200,9 +201,9 @@ def test_jax_in_a_batch_script(conda):
 # Data and sweeps
 
 def test_a_hydra_sweep(conda):
-    lines = sorted(line.partition(" ")[2] for line in shell(conda, recipe("hydra")).stdout.splitlines())
+    lines = sorted(line.partition("] ")[2] for line in shell(conda, recipe("hydra")).stdout.splitlines())
     assert lines == [f"lr={lr} seed={seed}" for lr in (0.01, 0.1) for seed in (1, 2)]
-    assert len(list(conda.work.glob("outputs/*/.hydra/overrides.yaml"))) == 4
+    assert len(list(conda.work.glob("*_lr=*/outputs/*/*/.hydra/overrides.yaml"))) == 4
 
 
 def test_a_hugging_face_cache(conda):
