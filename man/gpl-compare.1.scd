@@ -105,6 +105,12 @@ distinguish the others, and always work in *--sort*.
 The table rounds long metrics to six digits, cuts cells at 60 characters, and shows *-* for
 a missing or empty value. *--json* and *--csv* do not.
 
+On a terminal, numbers are aligned at the decimal point, and NaN, infinite values and failed
+runs are red. Metrics that are JSON arrays are omitted. If the table is too wide, so are the
+columns that are equal in all runs, and the others continue in blocks below. The job, the
+values, the sort column and the outcome then come first. A line counts the omitted columns,
+and *--all-columns* shows them. Output to a pipe has every column, and one line for each run.
+
 # METRICS
 
 _FILE_ is relative to the job's directory. It may be a pattern as in *--out*, which must
@@ -126,12 +132,14 @@ Records
 
 Long form
 	A column *value*, and one named *metric*, *name*, *key*, *tag* or *variable*. Each name
-	is a series. A column *split*, *phase*, *stage*, *mode*, *subset* or *dataset* becomes
-	its prefix, as in *val/loss*. An empty value is NaN.
+	is a series. A column *split*, *phase*, *stage*, *mode* or *subset* becomes
+	its prefix, as in *val/loss*. An empty value is NaN. The newest row may come first, if
+	there is a *step* column and no *epoch*.
 
 Histories
 	One JSON object with arrays. An array of numbers, such as Keras's *loss*, adds the column
-	*loss.last*, which *--sort loss* selects too. An array of objects adds a column
+	*loss.last*, which *--sort loss* selects too. So does an object with numbered keys, as
+	pandas writes it. An array of objects adds a column
 	_ARRAY_._KEY_ for each key. For *log_history* in Hugging Face's _trainer_state.json_, the
 	column is just _KEY_, such as *eval_loss*.
 
@@ -139,11 +147,13 @@ TensorBoard
 	The floating-point scalars of an event file. _FILE_ may match up to 16 files with
 	*tfevents* in their names, and the newest value wins. If they are in several
 	directories, each metric starts with its directory, as in *validation/epoch_loss*.
+	Names with digits, such as *version_1*, are left out of that prefix.
 
 pandas writes NaN as an empty cell or as null. A series therefore has no last value if it
-ends with more empty cells than its last two intervals had. A CSV row does not count if it
-fills a column that the series' last row left empty, and neither does a row of the same
-*step*. A row of bare delimiters counts, unless the file has CRLF line ends.
+ends with more empty cells than its last two intervals had. Two kinds of rows do not count:
+those of the same *step* and *epoch*, and CSV rows with a *step* that have a number in a column
+that the series' last row left empty. A row of bare delimiters counts, except in a
+spreadsheet's file with semicolons and CRLF.
 
 An incomplete last record is skipped. A CSV row without a line end counts only if the run has
 succeeded, and causes a warning. YAML, space-separated columns and other formats are refused.
@@ -193,9 +203,11 @@ The object has *schema* (1), *total* (the number of runs before *--limit*), *pro
 - The files of up to 250 runs on one machine share 64 MiB of parsing. Of a larger file with
   one record on each line, gpl searches only the end, and warns. Curves are sampled above
   8 MiB.
-- Up to 100 invalid lines are skipped, with a warning, unless they are in the first or the
-  last 2 KiB, or the file has at most 8 KiB.
-- A file has at most 4,096 series. An event file has at most 20 million events.
+- In a file over 8 KiB, up to 100 invalid lines are skipped, with a warning. A metric that
+  such a line names needs a later value. With more, or with over 4,096 keys, only the last
+  lines are read. An invalid line in the first or the last 2 KiB is an error.
+- The long form, histories and event files add at most 2,048 series. An event file has at
+  most 20 million events.
 - A CSV file must not change its header. gpl scans all of it for that.
 - Jobs with *--no-stage* have no metrics, because gpl does not store their files.
 - A local run is known only while it has files that *--out* has not delivered.

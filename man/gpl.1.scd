@@ -259,7 +259,8 @@ accepted. CSV needs a header row, and is read as follows:
 - Titles above the header, blank lines, repeated headers and unnamed columns are skipped.
   A title with as many cells as the header needs an empty row below it.
 - A row of empty cells counts if one is quoted, as in *""*, or if it has an index in an
-  unnamed first column. Otherwise a grid skips it with a warning.
+  unnamed first column. Otherwise a grid skips it with a warning, as it does a blank line
+  in a file with one column.
 - If the first column has only numbers, a row can be commented out with *#*.
 - Decimal commas become points if the delimiter is a semicolon, or if the file has a number
   such as *0,5* and none with a point. A column with other commas, as in *1,2,3*, is text.
@@ -334,6 +335,11 @@ all messages except errors.
 
 The job's standard input is empty unless you pass *--stdin*. A *gpl run* inside a shell
 loop therefore does not consume the loop's input.
+
+On a terminal, tables fit its width. Text wraps between words, commands keep the arguments
+in which they differ, and further columns continue below. Output to a pipe has every column,
+one line for each row, and no colour. Colour only repeats what the text says. It is off if
+*NO_COLOR* is set and not empty, or if *TERM* is unset or *dumb*.
 
 # SIGNALS
 

@@ -64,12 +64,16 @@ def test_each_format_gives_the_last_value_of_a_series(node):
         "acc,loss\n1,\n1,\n1,9\n1,\n1,\n1,0.25\n1,\n1,\n",
         "step,metric,value\n1,loss,9\n2,loss,0.25\n2,acc,1\n", "Metric,Value\nloss,0.25\nacc,1\n",
         lines({"name": "loss", "value": 0.25}) + lines({"name": "acc", "value": 1}) * 2000,
+        lines(*({"name": f"image{n}", "value": 1} for n in range(5000)), {"loss": 0.25}),
+        lines(*({f"image{n}": 1} for n in range(5000)), {"loss": 0.25}),
+        other * 300 + ("warning\n" + other) * 150 + other * 300 + lines({"loss": 0.25}),
+        "epoch,loss,acc\n1,9,\n1,,1\n2,0.25,\n2,,1\n",
         TRAINER_STATE, '# results\n{\n  "loss": 0.25\n}\n',
         event(1, "loss", 9) + event(2, "loss", 0.25) + event(3, "acc", 1) + event(4, "loss", 7)[:-3],
         event(1, "loss", 0.25, as_tensor=True)]
     table = compare(node, with_files(node, contents), *BY_LOSS)
     assert losses(table) == [0.25] * len(contents)
-    assert any("skipped 1 invalid line" in warning for warning in table["warnings"])
+    assert b"skipped 1 invalid line" in node("compare", table["runs"][2]["id"], *BY_LOSS).stderr
 
 
 def test_series_add_keys_and_change_none(node):
@@ -81,8 +85,11 @@ def test_series_add_keys_and_change_none(node):
     assert keras == {"loss": "[0.9, 0.5, 0.25]", "val_loss": "[1, 0.8, NaN]", "classes": '["cat"]', "loss.last": 0.25,
                      "val_loss.last": "NaN"}
     assert long == {"step": 1, "split": "val", "metric": "loss", "value": 2, "train/loss": 1, "val/loss": 2}
-    job = with_files(node, [KERAS, '{"val_loss": [5]}'])
-    assert [run["task"] for run in compare(node, job, "--metrics", "m", "--sort", "val_loss")["runs"]] == [1, 0]
+    job = with_files(node, ["model,metric,value\nours,loss,0.9\nbaseline,loss,0.1\n"])
+    assert b"'loss' has several values" in node("compare", job, *BY_LOSS).stderr
+    for contents in [KERAS, '{"val_loss": [5]}'], ['{"val_loss": {"0": 1, "1": null}}', '{"val_loss": {"0": 5}}']:
+        runs = compare(node, with_files(node, contents), "--metrics", "m", "--sort", "val_loss")["runs"]
+        assert [run["metrics"]["val_loss.last"] for run in runs] == [5, "NaN"]
 
 
 def test_a_run_that_diverged_never_wins(node):
@@ -91,11 +98,15 @@ def test_a_run_that_diverged_never_wins(node):
         "acc,loss\n1,0.3\n1,\n1,0.2\n1,0.1\n1,\n", "acc,loss\n1,\n1,0.3\n1,\n1,0.2\n1,\n1,\n",
         "acc,loss\n" + "1,0.1\n" * 9000 + "1,\n" * 9000, "metric,value\nloss,0.1\nloss,\nacc,1\n",
         lines({"loss": 0.1}, {"loss": None, "norm": 7}), lines({"loss": 0.1}, {"loss": float("nan")}, {"acc": 1}),
+        "epoch,loss\n1,\n2,0.1\n3,\n", "epoch,loss,acc\n1,0.3,\n2,0.1,\n3,,1\n", "step,loss,note\n1,0.1,\n2,,diverged\n",
+        "epoch,step,loss\n0,9,0.1\n1,9,\n", "key,value,step\nloss,nan,1\nloss,0.1,0\n", "loss,acc\r\n0.1,1\r\n,\r\n",
+        "metric,value\nloss,0.1\nloss,NA\n", "step,metric,value\n1,loss,0.1\n2,loss\n",
+        lines({"acc": 1}) * 2000 + '{"loss": 0.1}\n{"loss": tensor(nan)}\n' + lines({"acc": 1}) * 300,
         event(1, "loss", 0.1) + event(2, "loss", float("nan"))]
     job = with_files(node, [*diverged, '{"loss": 5}'])
     for direction in [], ["--reverse"]:
         best, *others = losses(compare(node, job, *BY_LOSS, *direction, code=1))
-        assert best == 5 and set(others) == {"NaN", None}
+        assert best == 5 and set(others) == {"NaN", "NA", None}
 
 
 def test_a_file_without_metrics_is_reported_with_its_cause(node):
@@ -113,7 +124,7 @@ def test_a_file_without_metrics_is_reported_with_its_cause(node):
 
 def test_the_event_files_of_a_run_are_found_and_combined(node):
     files = {"train/events.out.tfevents.1.a": event(1, "loss", 9) + event(1, "lr", 1),
-             "train/events.out.tfevents.2.a": event(2, "loss", 0.25),
+             "train/version_1/events.out.tfevents.2.a": event(2, "loss", 0.25),
              "val/events.out.tfevents.1.a": event(2, "loss", 0.5), "config.json": b'{"width": 8}'}
     for name, content in files.items():
         (node.place.work / "in" / name).parent.mkdir(parents=True, exist_ok=True)
@@ -122,6 +133,7 @@ def test_the_event_files_of_a_run_are_found_and_combined(node):
     assert node("compare", job, text=True).stderr.endswith("use --metrics '**/*tfevents*'\n")
     assert compare(node, job, "--metrics", "**/*tfevents*")["runs"][0]["metrics"] == {
         "step": 2, "train/loss": 0.25, "train/lr": 1, "val/loss": 0.5}
+    assert b"'train/loss' is in several directories" in node("compare", job, "--metrics", "**/*tfevents*").stderr
     with Web(node.place) as web:
         run, = web.api("compare/curves", jobs=job, metrics="**/*tfevents*")["runs"]
     assert [dict(record)["train/loss"] for record in run["records"] if "train/loss" in dict(record)] == [9, 0.25]

@@ -49,7 +49,8 @@ std::string find_metrics_ambiguity(const std::vector<std::string>& paths);
 /// Whether TensorBoard would read a file of this name. A run has a new one for each writer.
 bool is_event_file(std::string_view path);
 /// Combines the readings of a run's event files, of which there must be at least one. The newest
-/// value wins. If the files are in several directories, each name starts with its directory.
+/// value wins. If the files are in several directories, each name starts with those of its
+/// directories that have no digits.
 wire::TaskMetrics merge_event_files(std::vector<wire::TaskMetrics> files, bool has_points);
 
 }  // namespace gpl::views

@@ -46,8 +46,8 @@ struct TableOptions {
   bool flattens = true;
   std::size_t max_columns = Table::max_columns;
   std::size_t max_records = std::numeric_limits<std::size_t>::max();
-  /// A CSV row of bare delimiters is a record, as pandas writes one of NaN. In a file with CR, it
-  /// is a spreadsheet's padding, and is always skipped with a note.
+  /// A CSV row of bare delimiters is a record, as pandas writes one of NaN. In a file with CR and
+  /// semicolons, it is a spreadsheet's padding, and is always skipped with a note.
   bool keeps_bare_rows = false;
   /// If false, the sink may get records before an error, and a table that is still growing.
   bool checks_first = true;

@@ -9,6 +9,7 @@
 
 #include "client/compare/run_columns.h"
 #include "gpl/core/out_of_memory.h"
+#include "gpl/core/short_list.h"
 #include "gpl/views/table_reader.h"
 
 namespace gpl::client {
@@ -18,7 +19,7 @@ namespace {
 class RunMessages {
  public:
   void add(const ComparedRun& run, const std::string& message) {
-    constexpr std::size_t max_messages = 10;
+    constexpr std::size_t max_messages = 5;
     if (message.empty()) return;
     const bool has_room = groups_.size() < max_messages ||
                           std::ranges::count(groups_, message, &SameWords::words) > 0;
@@ -26,14 +27,8 @@ class RunMessages {
   }
 
   void move_to(std::vector<std::string>& lines) {
-    constexpr std::size_t max_named_runs = 5;
-    for (auto& [runs, message] : groups_) {
-      if (const std::size_t count = runs.size(); count > max_named_runs) {
-        runs.resize(max_named_runs);
-        runs.push_back(std::to_string(count - max_named_runs) + " more");
-      }
-      lines.push_back((runs.size() == 1 ? "run " : "runs ") + in_words(runs) + ": " + message);
-    }
+    for (const auto& [runs, message] : groups_)
+      lines.push_back((runs.size() == 1 ? "run " : "runs ") + short_list(runs) + ": " + message);
   }
 
  private:
@@ -108,8 +103,9 @@ const ComparisonColumn* find_sort_column(const Comparison& table, const std::str
   auto at = std::ranges::find(table.columns, name, &ComparisonColumn::name);
   // The name of a history stands for its last value.
   if (const auto last = std::ranges::find(table.columns, name + ".last", &ComparisonColumn::name);
-      at != table.columns.end() && last != table.columns.end() &&
-      std::ranges::any_of(at->cells, [](const auto& cell) { return cell.starts_with('['); }))
+      last != table.columns.end() &&
+      (at == table.columns.end() ||
+       std::ranges::any_of(at->cells, [](const auto& cell) { return cell.starts_with('['); })))
     return &*last;
   if (at == table.columns.end()) at = std::ranges::find(table.columns, name, qualified_name);
   if (at == table.columns.end())

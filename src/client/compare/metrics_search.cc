@@ -54,7 +54,8 @@ std::string generalize_metrics_path(const std::string& path,
 /// Of files with one name, such as those of several checkpoints, only the newest is offered.
 std::vector<std::string> choose_metrics_patterns(std::vector<wire::ResultFile> files) {
   std::ranges::stable_sort(files, {}, [](const wire::ResultFile& file) {
-    return std::tuple(rank_metrics_name(file.path), ~file.mtime_ns);
+    return std::tuple(rank_metrics_name(file.path), file.path.ends_with(".json"),
+                      std::ranges::any_of(relative_path(file.path), is_digit), ~file.mtime_ns);
   });
   std::vector<std::string> paths(files.size());
   std::ranges::transform(files, paths.begin(),
@@ -117,6 +118,10 @@ void MetricsFileSearch::list_next_job() {
 }
 
 void MetricsFileSearch::read_next_candidate() {
+  // Event files may be large, and their name leaves no doubt.
+  for (; !candidates_.empty() && views::is_event_file(candidates_.front());
+       candidates_.erase(candidates_.begin()))
+    found_.push_back(candidates_.front());
   if (candidates_.empty()) return list_next_job();
   reading_.metrics = stored_path(candidates_.front());
   requests_.push_back(session_.ask(reading_, [this](wire::Answer&& response) {

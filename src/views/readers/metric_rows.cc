@@ -37,10 +37,11 @@ class NumberArray {
 /// Returns why a file that was read as CSV has no number, or "" if it may be a table of text.
 std::string find_other_format(const Table& table) {
   if (table.is_json || table.columns.empty()) return "";
+  for (const std::string& name : table.columns)
+    if (name.find(": ") != std::string::npos || name.ends_with(':') || name == "---" ||
+        name.find('=') != std::string::npos)
+      return "it has lines such as " + in_quotes(name) + ", as in YAML or a log. Write JSON or CSV";
   const std::string& name = table.columns.front();
-  if (name.find(": ") != std::string::npos || name.ends_with(':') || name == "---" ||
-      name.find('=') != std::string::npos)
-    return "it has lines such as " + in_quotes(name) + ", as in YAML or a log. Write JSON or CSV";
   if (table.columns.size() == 1 && name.find(' ') != std::string::npos)
     return "it has no numbers, and " + in_quotes(name) +
            " is its only column. Separate the columns by commas or tabs, not spaces";
@@ -58,39 +59,77 @@ void MetricRows::add(const Table& table, TableRecord& record, bool is_skipped) {
       column.number = series_.number_of(name, prefix_.has_value());
     if (has_word("metric metric_name name key tag variable", lower)) column.role = Role::name;
     if (has_word("value metric_value", lower)) column.role = Role::value;
-    if (has_word("split phase stage mode subset dataset", lower)) column.role = Role::qualifier;
+    if (has_word("split phase stage mode subset", lower)) column.role = Role::qualifier;
+    if (has_word("global_step _step iteration iter time timestamp wall_time", lower))
+      column.role = Role::axis;
+    if (lower == "step") column.role = Role::step;
+    if (lower == "epoch") column.role = Role::epoch;
   }
   std::string qualifiers;
   std::string name;
   std::optional<std::string> value;
+  // A short CSV row lacks its last cells.
+  if (!table.is_json && std::ranges::count(numbers_, Role::value, &Column::role) > 0) value = "NaN";
+  std::string_view step;
+  bool has_epoch = false;
+  bool has_axis = false;
+  bool has_other = false;
   for (const TableField& field : record.fields) {
     const Column& column = numbers_[field.column];
-    if (column.role == Role::value && (field.is_null || is_number_field(field)))
-      value = field.is_null ? "NaN" : field.text;
+    if (column.role == Role::step) step = field.text;
+    has_epoch = has_epoch || column.role == Role::epoch;
+    has_axis = has_axis || has_epoch || !step.empty() || column.role == Role::axis;
+    has_other = has_other || column.role == Role::other;
+    if (column.role == Role::value) value = field.is_null ? "NaN" : field.text;
     if (column.role == Role::value && column.number && is_long_form_)
       series_.omit_curve(*column.number);
     if (column.role == Role::qualifier && !field.is_null) qualifiers += field.text + "/";
     if (column.role == Role::name && !field.is_null && !is_number_field(field))
       name += (name.empty() ? "" : "/") + field.text;
   }
+  if (records_ == 0) first_step_ = step;
+  const auto step_number = number_in<std::int64_t>(step);
+  is_before_first_step_ =
+      !has_epoch && step_number && step_number < number_in<std::int64_t>(first_step_);
   std::erase_if(record.fields,
                 [&](const TableField& field) { return !numbers_[field.column].number; });
   for (TableField& field : record.fields) field.column = *numbers_[field.column].number;
   if (!is_skipped) series_.add_row(record.fields);
   if (!is_skipped && value && !name.empty())
-    add_named_value(prefix_.value_or("") + qualifiers + name, *value);
+    add_named_value(prefix_.value_or("") + qualifiers + name, *value, has_other && !has_axis);
   if (prefix_ || record.fields.empty()) return;
   starts_with_names_ =
       starts_with_names_ && !record.fields[0].is_null && !is_number_field(record.fields[0]);
   std::swap(record.fields, records_++ == 0 ? first_ : last_);
 }
 
-void MetricRows::add_named_value(const std::string& name, const std::string& text) {
+/// A name that repeats `is_ambiguous` if the rows may stand for folds or models instead of steps.
+void MetricRows::add_named_value(const std::string& name, const std::string& text,
+                                 bool is_ambiguous) {
   constexpr std::size_t max_name_bytes = 1024;
   is_long_form_ = true;
   if (series_.has_column(name) || name.size() > max_name_bytes) return;
   const std::optional<std::size_t> number = series_.number_of(name, true);
-  if (number && !series_.add_value(*number, text)) repeated_name_ = name;
+  if (number && is_before_first_step_ && points_ == 0 && series_.has_value(*number)) return;
+  using Earlier = MetricSeries::Earlier;
+  const Earlier earlier = number ? series_.add_value(*number, text) : Earlier::none;
+  if (earlier == Earlier::in_step || (earlier == Earlier::some && is_ambiguous))
+    repeated_name_ = name;
+}
+
+/// pandas saves a column as {"loss": {"0": 0.9, "1": 0.5}}, which has become loss.0 and loss.1.
+void MetricRows::add_numbered_keys() {
+  for (const TableField& field : first_) {
+    const std::string key = series_.name_of(field.column);
+    const std::size_t dot = key.rfind('.');
+    if (dot == key.npos || !number_in<std::size_t>(key.substr(dot + 1)) ||
+        !(field.is_null || is_number_field(field)))
+      continue;
+    const std::string name = key.substr(0, dot) + ".last";
+    if (series_.has_column(name)) continue;
+    if (const auto number = series_.number_of(name, true))
+      series_.add_value(*number, field.is_null ? "NaN" : field.text);
+  }
 }
 
 /// Keras saves an array of numbers for each metric, and Hugging Face an array of records.
@@ -166,6 +205,7 @@ Result<std::vector<wire::MetricRecord>> MetricRows::finish(const Table& table,
       return Error{Code::invalid,
                    "it has name,value rows and no header. Add the header metric,value"};
   }
+  if (table.is_json && records_ == 1 && points_ == 0) add_numbered_keys();
   if (table.is_json && records_ == 1) add_histories();
   Result<std::vector<wire::MetricRecord>> records = series_.finish(notes);
   if (!records.ok() || points_ > 0) return records;
@@ -180,7 +220,9 @@ Result<std::vector<wire::MetricRecord>> MetricRows::finish(const Table& table,
   }
   if (!repeated_name_.empty())
     notes.push_back(in_quotes(repeated_name_) +
-                    " has several values for one step. The last counts");
+                    " has several values without a later step. The last counts");
+  if (is_before_first_step_ && !is_long_form_)
+    notes.emplace_back("its last record counts, although the first one has a later step");
   note_doubtful_rows(table, notes);
   return records;
 }

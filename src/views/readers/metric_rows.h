@@ -22,20 +22,21 @@ class MetricRows {
   void start_table() { numbers_.clear(); }
   /// May move from the record. One that `is_skipped` only shows how the file starts.
   void add(const Table& table, TableRecord& record, bool is_skipped = false);
-  const MetricSeries& series() const { return series_; }
+  MetricSeries& series() { return series_; }
 
   /// `table` is the file's first one. Code::invalid names the reason why there is no metric.
   Result<std::vector<wire::MetricRecord>> finish(const Table& table,
                                                  std::vector<std::string>& notes);
 
  private:
-  enum class Role { other, name, value, qualifier };
+  enum class Role { other, name, value, qualifier, step, epoch, axis };
   struct Column {
     std::optional<std::size_t> number;
     Role role = Role::other;
   };
 
-  void add_named_value(const std::string& name, const std::string& text);
+  void add_named_value(const std::string& name, const std::string& text, bool is_ambiguous);
+  void add_numbered_keys();
   void add_histories();
   void note_doubtful_rows(const Table& table, std::vector<std::string>& notes) const;
 
@@ -49,6 +50,8 @@ class MetricRows {
   bool starts_with_names_ = true;  ///< no record starts with a number or an empty cell
   bool is_long_form_ = false;
   std::string repeated_name_;
+  std::string first_step_;
+  bool is_before_first_step_ = false;  ///< the last record is, as in a file with the newest first
 };
 
 }  // namespace gpl::views

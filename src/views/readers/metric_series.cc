@@ -18,6 +18,10 @@ std::string shortened_metric(std::string text) {
   return text;
 }
 
+bool starts_like_number(const std::string& text) {
+  return !text.empty() && (is_digit(text[0]) || table_number(text).has_value());
+}
+
 Error metric_record_too_large() {
   return {Code::too_large, "the names and values of a record exceed 32 KiB"};
 }
@@ -29,11 +33,13 @@ std::optional<std::size_t> MetricSeries::number_of(std::string_view name, bool i
     metrics_[at->second].is_derived = metrics_[at->second].is_derived && is_derived;
     return at->second;
   }
-  if (metrics_.size() == Table::max_columns) {
-    has_dropped_metrics_ = true;
+  // Names of the long form must leave room for later columns.
+  if (metrics_.size() >= Table::max_columns / (is_derived ? 2 : 1)) {
+    (is_derived ? has_dropped_names_ : has_dropped_columns_) = true;
     return std::nullopt;
   }
   if (name == "step") step_column_ = metrics_.size();
+  if (name == "epoch") epoch_column_ = metrics_.size();
   numbers_.emplace(name, metrics_.size());
   metrics_.push_back({std::string(name), is_derived});
   return metrics_.size() - 1;
@@ -58,10 +64,16 @@ bool MetricSeries::is_in_last_step(const Metric& metric) const {
 void MetricSeries::start_row(std::span<const TableField> fields) {
   ++rows_;
   std::string_view step;
-  for (const TableField& field : fields)
+  std::string_view epoch;
+  for (const TableField& field : fields) {
     if (field.column == step_column_ && !field.is_null) step = field.text;
-  if (step.empty() || step != step_) step_start_row_ = rows_;
+    if (field.column == epoch_column_ && !field.is_null) epoch = field.text;
+  }
+  // Some programs count the steps of each epoch from the start.
+  if (step.empty() || step != step_ || (!epoch.empty() && !epoch_.empty() && epoch != epoch_))
+    step_start_row_ = rows_;
   step_ = step;
+  epoch_ = epoch;
   if (max_points_ == 0) return;
   if (rows_ > rows_per_point_ * 2 * max_points_) {
     merge_points(max_points_);
@@ -74,19 +86,20 @@ void MetricSeries::add_row(std::span<const TableField> fields) {
   start_row(fields);
   ColumnSet filled;
   for (const TableField& field : fields)
-    if (!field.is_null && (!step_.empty() || table_number(field.text))) filled.set(field.column);
-  const std::shared_ptr<const ColumnSet> previous = filled_;
+    if (!step_.empty() && !field.is_null && starts_like_number(field.text))
+      filled.set(field.column);
   if (filled != *filled_) filled_ = std::make_shared<ColumnSet>(filled);
   for (const TableField& field : fields) {
     Metric& metric = metrics_[field.column];
     if (field.is_null) {
-      // pandas writes NaN as an empty cell. Only a CSV row with other columns is of another kind.
+      // pandas writes NaN as an empty cell. Lightning's kinds of rows have a step and other
+      // columns.
       const bool is_other_kind =
           field.text.empty() && metric.filled && (filled & ~*metric.filled).any();
       if (!is_other_kind && !is_in_last_step(metric)) ++metric.gap;
       continue;
     }
-    if (metric.row == 0 && metric.gap > 0 && (*previous & ~filled).any()) metric.gap = 0;
+    if (metric.row == 0) metric.gap = 0;
     // One earlier NaN must not make the metric look rarely logged.
     metric.usual_gap = metric.has_interval ? std::min(metric.gap, metric.last_gap) : metric.gap;
     metric.has_interval = metric.row > 0;
@@ -96,13 +109,22 @@ void MetricSeries::add_row(std::span<const TableField> fields) {
   }
 }
 
-bool MetricSeries::add_value(std::size_t number, std::string_view text) {
+void MetricSeries::forget_named_in(std::string_view text) {
+  for (Metric& metric : metrics_)
+    if (text.find(metric.name) != std::string_view::npos) metric.gap = metric.usual_gap + 1;
+}
+
+MetricSeries::Earlier MetricSeries::add_value(std::size_t number, std::string_view text) {
   Metric& metric = metrics_[number];
   // One byte beyond the limit shows that a text was cut.
   metric.text = text.substr(0, max_metric_text_bytes + 1);
   if (max_points_ > 0 && metric.has_curve && table_number(metric.text))
     points_.back()[number] = metric.text;
-  return std::exchange(metric.row, rows_) < step_start_row_;
+  metric.gap = 0;
+  const std::size_t earlier = std::exchange(metric.row, rows_);
+  return earlier == 0                ? Earlier::none
+         : earlier < step_start_row_ ? Earlier::some
+                                     : Earlier::in_step;
 }
 
 /// A later value replaces an earlier one, so that a rarely logged metric is not skipped.
@@ -148,8 +170,8 @@ Result<wire::MetricRecord> MetricSeries::last_values(std::vector<std::string>& n
                     ", are from earlier steps");
   if (!emptied.empty())
     notes.push_back(in_quotes(emptied) + " ends with empty values, which may stand for NaN");
-  if (has_dropped_metrics_ || bytes > max_metric_record_bytes)
-    notes.emplace_back("metrics beyond 4,096 names or 32 KiB were left out");
+  if (has_dropped_names_ || has_dropped_columns_ || bytes > max_metric_record_bytes)
+    notes.emplace_back("it has too many metrics, and some were left out");
   return record;
 }
 

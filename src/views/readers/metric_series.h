@@ -28,15 +28,20 @@ class MetricSeries {
   /// not a column of the file.
   std::optional<std::size_t> number_of(std::string_view name, bool is_derived);
   const std::string& name_of(std::size_t number) const { return metrics_[number].name; }
+  bool has_value(std::size_t number) const { return metrics_[number].has_value(); }
   bool has_column(std::string_view name) const;
   /// Whether every column has a last value.
   bool is_complete() const;
+  bool has_dropped_columns() const { return has_dropped_columns_; }
   std::size_t rows() const { return rows_; }
 
   /// Adds a row whose `column`s are numbers of metrics.
   void add_row(std::span<const TableField> fields);
-  /// Adds a value to the last row. Returns false if the metric already had one in this step.
-  bool add_value(std::size_t number, std::string_view text);
+  enum class Earlier { none, some, in_step };
+  /// Adds a value to the last row. Returns whether the metric already had one.
+  Earlier add_value(std::size_t number, std::string_view text);
+  /// Discards the values of the metrics that an unreadable line may have changed.
+  void forget_named_in(std::string_view text);
   /// The values so far belong to the last step, whatever rows follow.
   void pin_values() { pinned_rows_ = rows_; }
   /// Leaves a metric out of the curves.
@@ -73,10 +78,13 @@ class MetricSeries {
   std::uint32_t max_points_;
   std::vector<Metric> metrics_;
   std::map<std::string, std::size_t, std::less<>> numbers_;
-  bool has_dropped_metrics_ = false;
+  bool has_dropped_names_ = false;
+  bool has_dropped_columns_ = false;
   std::size_t rows_ = 0;
   std::size_t pinned_rows_ = 0;
   std::optional<std::size_t> step_column_;
+  std::optional<std::size_t> epoch_column_;
+  std::string epoch_;
   std::string step_;  ///< of the last row; "": none
   std::size_t step_start_row_ = 0;
   std::shared_ptr<const ColumnSet> filled_ = std::make_shared<ColumnSet>();

@@ -194,7 +194,7 @@ wire::TaskMetrics merge_event_files(std::vector<wire::TaskMetrics> files, bool h
   std::ranges::stable_sort(files, {}, &wire::TaskMetrics::mtime_ns);
   for (wire::TaskMetrics& file : files)
     if (!file.problem.empty()) return std::move(file);
-  const wire::TaskMetrics newest = files.back();
+  wire::TaskMetrics newest = files.back();
   std::erase_if(files, [](const wire::TaskMetrics& file) { return file.records.empty(); });
   if (files.empty()) return newest;
   std::string_view common = files.front().path;
@@ -202,20 +202,29 @@ wire::TaskMetrics merge_event_files(std::vector<wire::TaskMetrics> files, bool h
     while (!common.empty() && !(common.ends_with('/') && file.path.starts_with(common)))
       common.remove_suffix(1);
   wire::TaskMetrics merged{.path = files.back().path, .note = files.back().note};
-  std::map<std::string, std::size_t> positions;
+  std::map<std::string, std::pair<std::size_t, std::string>> positions;  // with their directories
   for (wire::TaskMetrics& file : files) {
     const std::string directory =
         file.path.substr(0, file.path.rfind('/') + 1).substr(common.size());
+    // Names such as version_1 and dates differ between runs, and between a run's attempts.
+    std::string prefix;
+    for (const std::string_view name : split(directory, '/'))
+      if (!name.empty() && std::ranges::none_of(name, is_digit)) prefix.append(name).append("/");
     for (wire::MetricRecord& record : file.records) {
       if (has_points || merged.records.empty()) {
         merged.records.emplace_back();
         positions.clear();
       }
+      wire::MetricRecord& values = merged.records.back();
       for (wire::MetricValue& value : record) {
-        if (value.name != "step") value.name.insert(0, directory);
-        wire::MetricRecord& values = merged.records.back();
-        const auto [at, is_new] = positions.try_emplace(value.name, values.size());
-        (is_new ? values.emplace_back() : values[at->second]) = std::move(value);
+        const bool is_step = value.name == "step";
+        if (!is_step) value.name.insert(0, prefix);
+        const auto [at, is_new] = positions.try_emplace(value.name, values.size(), directory);
+        if (!is_step && at->second.second != directory)
+          merged.note = in_quotes(value.name) + " is in several directories. The newest counts";
+        if (is_new) values.emplace_back();
+        // Hyperparameters are written last, at step 0.
+        if (is_new || !is_step || value.text != "0") values[at->second.first] = std::move(value);
       }
     }
   }

@@ -137,7 +137,7 @@ class LineScan {
     return true;
   }
 
-  const MetricSeries& series() const { return rows_.series(); }
+  const MetricSeries& series() { return rows_.series(); }
 
   Result<MetricsReading> finish(std::vector<std::string> notes) {
     notes.insert(notes.begin(), notes_.begin(), notes_.end());
@@ -153,8 +153,10 @@ class LineScan {
     if (!skips_) return false;
     std::size_t middle = through_last_line_end(lines.substr(0, lines.size() / 2)).size();
     if (middle == 0) middle = lines.size() - after_first_line_end(lines).size();
-    if (middle == lines.size())
+    if (middle == lines.size()) {
+      rows_.series().forget_named_in(lines);
       return bytes_after >= first_head_bytes && ++skipped_ <= max_skipped_lines;
+    }
     return add_lines(lines.substr(0, middle), bytes_after + lines.size() - middle) &&
            add_lines(lines.substr(middle), bytes_after);
   }
@@ -208,6 +210,20 @@ ScanResult scan_curves(const MetricsSource& source, const TextHead& head, std::u
   return scan.finish({});
 }
 
+/// Reads only the last step, of a file whose other lines are too many or too irregular.
+ScanResult scan_last_step(const MetricsSource& source, const TextHead& head,
+                          const std::string& reason) {
+  constexpr std::size_t min_rows = 8;
+  for (std::uint64_t tail = first_head_bytes; tail <= text_block_bytes; tail *= 8) {
+    LineScan scan(source, head, 0, LineScan::BadLines::fail);
+    if (!scan.add_range(source.size_bytes - std::min(tail, source.size_bytes), source.size_bytes))
+      break;
+    if (scan.series().rows() >= min_rows)
+      return scan.finish({"only its last lines were read, because " + reason});
+  }
+  return std::nullopt;
+}
+
 /// A CSV header names all metrics, so a short tail suffices if it has a value for each of them.
 ScanResult scan_last_values(const MetricsSource& source, const TextHead& head,
                             LineScan::BadLines bad) {
@@ -217,6 +233,7 @@ ScanResult scan_last_values(const MetricsSource& source, const TextHead& head,
        tail = std::min(tail * 8, max_tail)) {
     LineScan scan(source, head, 0, bad);
     if (!scan.add_range(size - std::min(tail, size), size)) return std::nullopt;
+    if (scan.series().has_dropped_columns()) return std::nullopt;
     if (tail + head.text.size() >= size || (!head.table.is_json && scan.series().is_complete()))
       return scan.finish({});
     if (tail < max_tail && (!head.table.is_json || scan.series().rows() == 0)) continue;
@@ -239,7 +256,10 @@ Result<MetricsReading> read_text_metrics(const MetricsSource& source, std::uint3
   if (ScanResult strict = scan(LineScan::BadLines::fail)) return *std::move(strict);
   // Later records may span lines. Otherwise this gives the error with its line number.
   Result<MetricsReading> whole = read_whole_text(source, points);
-  return whole.ok() ? std::move(whole) : scan(LineScan::BadLines::skip).value_or(whole);
+  if (whole.ok()) return whole;
+  ScanResult partial = scan(LineScan::BadLines::skip);
+  if (!partial && points == 0) partial = scan_last_step(source, *head, whole.error().message);
+  return partial.value_or(whole);
 }
 
 }  // namespace gpl::views

@@ -18,6 +18,7 @@ struct CsvRow {
   bool has_line_end = false;
   bool has_open_quote = false;
   bool has_quotes = false;
+  bool follows_skipped_line = false;
 };
 
 /// Splits text into rows, and skips blank lines.
@@ -27,8 +28,9 @@ class CsvRows {
 
   /// Rows whose cells are all empty are skipped too, unless `includes_empty` is set.
   std::optional<CsvRow> next(bool includes_empty = false) {
-    while (!cursor_.at_end()) {
+    for (const std::size_t first_line = line_; !cursor_.at_end();) {
       CsvRow row{line_++, {}};
+      row.follows_skipped_line = row.line > first_line;
       do {
         std::string cell = read_cell(row);
         if (row.cells.size() > Table::max_columns) row.cells.pop_back();
@@ -304,6 +306,10 @@ Result<Table> scan_csv(std::string_view text, const CsvLayout& layout, const Tab
   std::set<std::size_t> unnamed;
   bool has_skipped_empty = false;
   while (std::optional<CsvRow> row = rows.next(!header.cells.empty())) {
+    if (row->follows_skipped_line && header.cells.size() == 1 && !options.allows_cut_end &&
+        !std::exchange(has_skipped_empty, true))
+      table.notes.push_back(at_table_line(
+          row->line - 1, "is blank. Such lines were skipped. For an empty value, write \"\""));
     // Such a quote has swallowed later rows.
     if (row->has_open_quote && trimmed(row->cells.back()).find('\n') != std::string_view::npos)
       return table_error(row->line, "has a quote that is never closed");
@@ -336,6 +342,7 @@ Result<Table> scan_csv(std::string_view text, const CsvLayout& layout, const Tab
           (options.allows_cut_end ? "" : ". To keep one, write \"\" in a cell"));
     }
   }
+  if (options.allows_cut_end) unnamed.erase(1);  // pandas' index is no metric
   for (const std::size_t position : unnamed)
     table.notes.push_back("column " + std::to_string(position) + " has no name, and was skipped");
   return table;

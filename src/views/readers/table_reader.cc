@@ -50,7 +50,8 @@ Result<Table> read_table(std::string bytes, const TableOptions& options, const R
     return Error{Code::invalid, "the file is a workbook or an archive. Save it as CSV"};
   TableOptions implied = options;
   implied.allows_cut_end = options.allows_cut_end || options.is_growing;
-  implied.keeps_bare_rows = options.keeps_bare_rows && bytes.find('\r') == std::string::npos;
+  implied.keeps_bare_rows =
+      options.keeps_bare_rows && (bytes.find('\r') == bytes.npos || bytes.find(';') == bytes.npos);
   const Result<std::string> decoded = decode_text(std::move(bytes));
   if (!decoded.ok()) return Error{Code::invalid, "the file " + decoded.error().message};
   const std::string_view text = decoded.value();
