@@ -88,10 +88,12 @@ std::string take_grid_value(TextCursor& cursor) {
   }
 }
 
-/// Returns the text with the commas inside brackets escaped, or nothing if there are none.
+/// Returns the text with the commas inside brackets and quotes escaped, or nothing if there are
+/// none.
 std::optional<std::string> escape_bracketed_commas(std::string_view text) {
   std::string escaped;
   int depth = 0;
+  bool is_quoted = false;
   for (std::size_t i = 0; i < text.size(); ++i) {
     if (text[i] == '\\' && i + 1 < text.size()) {
       escaped += text.substr(i++, 2);
@@ -99,10 +101,11 @@ std::optional<std::string> escape_bracketed_commas(std::string_view text) {
     }
     if (std::string_view("[({").find(text[i]) != text.npos) ++depth;
     if (std::string_view("])}").find(text[i]) != text.npos && depth > 0) --depth;
-    if (text[i] == ',' && depth > 0) escaped += '\\';
+    if (text[i] == '"') is_quoted = !is_quoted;
+    if (text[i] == ',' && (depth > 0 || is_quoted)) escaped += '\\';
     escaped += text[i];
   }
-  return depth == 0 && escaped != text ? std::optional(escaped) : std::nullopt;
+  return depth == 0 && !is_quoted && escaped != text ? std::optional(escaped) : std::nullopt;
 }
 
 /// Returns what keeps a record from being a task, or "".
@@ -161,12 +164,12 @@ Result<GridAxis> parse_grid_axis(std::string_view text, std::vector<std::string>
   const auto padded = std::ranges::find_if(
       axis.values, [](const std::string& value) { return trimmed(value) != value; });
   if (const std::optional<std::string> escaped = escape_bracketed_commas(text))
-    warnings.push_back("--grid " + printable(name) + " has " +
-                       counted(axis.values.size(), "value") +
-                       ", because commas also separate values inside brackets. To keep these "
-                       "whole, write " +
-                       (text.size() <= max_quoted_bytes ? printable(shell_words({*escaped}))
-                                                        : "\\, for their commas"));
+    warnings.push_back(
+        "--grid " + printable(name) + " has " + counted(axis.values.size(), "value") +
+        ", because commas also separate values inside brackets and quotes. Omit those, or to keep "
+        "each list whole, write " +
+        (text.size() <= max_quoted_bytes ? printable(shell_words({*escaped}))
+                                         : "\\, for its commas"));
   else if (padded != axis.values.end())
     warnings.push_back("--grid " + printable(name) + ": the spaces in " + in_quotes(*padded) +
                        " are part of the value");

@@ -45,10 +45,10 @@ def test_a_wrong_grid_is_refused(run, options, message):
     assert done.returncode == 2 and message in done.stderr.decode()
 
 
-@pytest.mark.parametrize("shell", ["sh -c", "env -i bash -euo pipefail -c"])
+@pytest.mark.parametrize("shell", ["sh -c", "sh {o} -c", "env -i bash -euo pipefail -c"])
 def test_values_stay_text_in_a_shell_script(run, shell):
     script = """# it's a comment\nE=; printf '%s|' {v} "{v}" '{v}' "$(printf %s {v})" "$E{v}" """
-    tasks = plan(run, "--grid-file", "-", command=[*shell.split(), script], input=rows_of(TEXTS))
+    tasks = plan(run, "--grid-file", "-", "--grid", "o=-u", command=[*shell.split(), script], input=rows_of(TEXTS))
     assert [run.command(*task["command"]).stdout.decode() for task in tasks] == [f"{text}|" * 5 for text in TEXTS]
     assert not (run.work / "x").exists()
 
@@ -152,8 +152,11 @@ def test_a_possible_thousands_separator_is_reported(run):
 
 @pytest.mark.parametrize("axis, command, advice", [
     ("v=[64,64],[128,128]", "{v}", r"write 'v=[64\,64],[128\,128]'"), ("v=range(1,4)", "{v}", r"'v=range(1\,4)'"),
-    ("v=1e-5:1e-2:10", "{v}", "has only one value"), ("v=--amp,", "{v}", "write {v?}"),
-    ("v=1", "{v}/{seed}.pt", "add --grid seed=VALUES"), ("LR=1", "--lr={lr}", "Did you mean {LR}?")])
+    ('v="a,b",c', "{v}", r'"a\,b",c'), ("v=1e-5:1e-2:10", "{v}", "has only one value"),
+    ("v=--amp,", "{v}", "write {v?}"),
+    ("v=1", "{v}/{seed}.pt", "add --grid seed=VALUES"), ("LR=1", "--lr={lr}", "Did you mean {LR}?"),
+    ("v=1", "{v} {V}", "Did you mean {v}?"), ("v=1", "{v} out_{v:.3f}", "'{v:.3f}' is passed as written"),
+    ("v=a,", "--x={v?}", "argument of its own"), ("v=1", "run({v},{seed})", "no parameter for {seed}")])
 def test_a_grid_that_is_probably_a_mistake_gets_the_right_spelling(run, axis, command, advice):
     done = run("run", "--dry-run", "--grid", axis, "--", "echo", command, text=True)
     assert done.returncode == 0 and advice in done.stderr
@@ -178,7 +181,7 @@ def test_an_optional_placeholder_leaves_out_an_empty_argument(run):
 @pytest.mark.parametrize("content, values, warning", [
     (b'v\n""\nmixup\n', ["", "mixup"], "write {v?}"), (b",v\n0,\n1,mixup\n", ["", "mixup"], "write {v?}"),
     (b"v,n\na,1\n,\nb,2\n", ["a", "b"], 'line 3 has only empty cells. Such rows were skipped. To keep one, write ""'),
-    (b'{"v": [1, 2]}', ["[1, 2]"], "it is one task")])
+    (b"v\na\n\nb\n", ["a", "b"], "line 3 is blank"), (b'{"v": [1, 2]}', ["[1, 2]"], "it is one task")])
 def test_no_row_of_a_file_is_dropped_silently(run, content, values, warning):
     done = run("run", "--dry-run", "--json", "--grid-file", "-", "--", "echo", "{v}", input=content, check=True)
     assert [task["values"]["v"] for task in json.loads(done.stdout)["tasks"]] == values

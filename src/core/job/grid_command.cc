@@ -164,8 +164,13 @@ std::vector<std::size_t> find_sed_scripts(const std::vector<std::string>& comman
 }
 
 /// Any argument may be a program, because wrappers such as srun and xargs are too many to list.
-std::vector<ArgumentKind> classify_arguments(const std::vector<std::string>& command,
+std::vector<ArgumentKind> classify_arguments(std::vector<std::string> command,
                                              const GridValues& values) {
+  // In `sh {options} -c SCRIPT`, the placeholder is not a script file.
+  for (std::string& argument : command)
+    if (std::string filled = with_values(argument, values);
+        argument.starts_with('{') && filled.find_first_of("-+") == 0 && is_plain_in_shell(filled))
+      argument = std::move(filled);
   std::vector<ArgumentKind> kinds(command.size(), ArgumentKind::text);
   for (std::size_t i = 0; i < command.size(); ++i) {
     const CodeRunner* runner = find_code_runner(with_values(command[i], values));
