@@ -133,6 +133,7 @@ def test_a_card_is_not_free_once_its_reservation_has_started(page, lab):
         page.wait_for(".machine", f"cuda:1 is reserved for ana ({MARKUP}).", "Reserved for bob from ")
         page.wait(lambda: page.texts(".gpus td:nth-child(2)")[1] == "reservedfor ana")
         assert page.texts(".tile")[0] == "Free0 of 32 held, 1 reserved"
+        assert b"  reserved for ana\n" in lab.node("top").stdout
     finally:
         for number in "1", "2":
             lab.node("peers", "unreserve", "lab1", number, check=True)

@@ -31,7 +31,8 @@ struct GpuStatus {
   std::vector<GpuHolder> holders;
   GpuReading reading;
   std::vector<GpuReading> history;
-  std::string problem;  ///< why there is no reading, if that is known
+  std::string problem;                    ///< why there is no reading, if that is known
+  std::vector<std::string> reserved_for;  ///< the people of a reservation that has started
 };
 
 /// Lists all cards, by peer and index. `load` is empty if the peer is too old to report it.

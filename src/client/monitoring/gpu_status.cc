@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "gpl/core/access_rule.h"
 #include "gpl/core/device_visibility.h"
 #include "gpl/core/maintenance.h"
 #include "gpl/core/text.h"
@@ -82,6 +83,9 @@ std::vector<GpuStatus> list_gpus(const wire::ClusterStatus& status, const wire::
         if (hold.kind == device.kind && hold.index == device.index)
           gpu.holders.push_back(make_gpu_holder(hold, device, users));
       gpu.state = classify_gpu(peer, gpu);
+      if (const AccessRule* rule = find_barring_rule(*peer.view.rules, device.id,
+                                                     {"", milliseconds(1)}, posix::wall_clock()))
+        gpu.reserved_for = rule->people;
       if (measured != load.peers.end())
         add_gpu_load(*measured, gpu);
       else if (gpu.state != GpuStatus::State::unreachable)

@@ -6,6 +6,7 @@
 
 #include "client/words/command_shortener.h"
 #include "gpl/client/text_table.h"
+#include "gpl/core/short_list.h"
 #include "gpl/core/text.h"
 
 namespace gpl::client {
@@ -81,6 +82,11 @@ std::string format_gpu_obstacle(const GpuStatus& gpu) {
   return "busy, " + format_memory_size(gpu.device.outside_bytes->value_or(0)) + " outside gpl";
 }
 
+bool is_free_gpu(const GpuStatus& gpu) {
+  return gpu.state == GpuStatus::State::free && gpu.reserved_for.empty() &&
+         gpu.reading.utilization_percent.value_or(0) < 10;
+}
+
 std::vector<std::string> format_job_cells(const GpuStatus& gpu, const GpuLayout& layout) {
   std::vector<std::string> cells;
   const std::size_t slices = gpu.device.partitions.size();
@@ -94,8 +100,9 @@ std::vector<std::string> format_job_cells(const GpuStatus& gpu, const GpuLayout&
   for (const GpuHolder& holder : gpu.holders) cells.push_back(format_holder(holder, layout));
   if (is_available && slices > gpu.holders.size())
     cells.push_back(counted(slices - gpu.holders.size(), "slice") + " free");
-  if (cells.empty())
-    cells.emplace_back(gpu.reading.utilization_percent >= 10U ? "unreserved, but busy" : "free");
+  if (cells.empty() && !gpu.reserved_for.empty())
+    cells.push_back("reserved for " + printable(short_list(gpu.reserved_for, "", 2)));
+  if (cells.empty()) cells.emplace_back(is_free_gpu(gpu) ? "free" : "unreserved, but busy");
   return cells;
 }
 
@@ -199,7 +206,7 @@ std::string drop_excess_gpus(std::vector<GpuStatus>& gpus, std::size_t max_rows)
   std::size_t free = 0;
   for (; rows >= max_rows && gpus.size() > 1; gpus.pop_back(), ++dropped) {
     rows -= rows_of(gpus.back());
-    if (gpus.back().state == GpuStatus::State::free) ++free;
+    if (is_free_gpu(gpus.back())) ++free;
   }
   return "... and " + std::to_string(dropped) + " more, " + std::to_string(free) +
          " of them free (press Tab)\n";

@@ -54,8 +54,8 @@ void LogTail::follow(const wire::JobSummary& job) {
   reader_ = std::make_unique<LogLines>(
       wish_, [this](std::string_view line) { append(line); }, quiet_);
   // The limit applies to each stream of each task.
-  const std::uint64_t bytes =
-      std::max<std::uint64_t>(256 * 1024 / std::max<std::uint64_t>(job.tasks, 1), 1024);
+  const std::uint64_t bytes = std::max<std::uint64_t>(
+      (std::uint64_t{256} << 10U) / std::max<std::uint64_t>(job.tasks, 1), 1024);
   const auto request = [this, bytes]() -> wire::Question {
     return wire::Follow{wish_.job, {}, reader_->positions(), true, false, bytes};
   };

@@ -4,10 +4,8 @@
 #include "gpl/client/gpu_status.h"
 #include "gpl/client/metrics.h"
 #include "gpl/client/status_table.h"
-#include "gpl/core/access_rule.h"
 #include "gpl/core/text.h"
 #include "gpl/core/unknown_queue.h"
-#include "gpl/posix/clock.h"
 #include "gpl/views/pools_json.h"
 #include "gpl/views/usage_json.h"
 #include "web/api/web_endpoints.h"
@@ -48,10 +46,7 @@ Json web_holder_json(const client::GpuHolder& holder) {
           {"idle_ms", or_null(holder.idle_for)}};
 }
 
-Json web_gpu_json(const client::GpuStatus& gpu, const wire::ClusterStatus& status) {
-  const auto peer = std::ranges::find(status.peers, gpu.peer_id, &wire::PeerSummary::id);
-  const AccessRule* rule = find_barring_rule(*peer->view.rules, gpu.device.id,
-                                             {"", milliseconds(1)}, posix::wall_clock());
+Json web_gpu_json(const client::GpuStatus& gpu) {
   Json json = {{"peer", gpu.peer},
                {"peer_id", hex(gpu.peer_id.value)},
                {"device", gpu.device.id},
@@ -63,7 +58,7 @@ Json web_gpu_json(const client::GpuStatus& gpu, const wire::ClusterStatus& statu
                {"withdrawn", or_null(std::string(withdrawal_name(gpu.device)))},
                {"busy", is_busy(gpu.device)},
                {"outside_bytes", or_null(*gpu.device.outside_bytes)},
-               {"reserved_for", rule != nullptr ? Json(rule->people) : Json::array()},
+               {"reserved_for", gpu.reserved_for},
                {"holders", list_of(gpu.holders, web_holder_json)}};
   json.update(web_reading_json(gpu.reading));
   json["history"] = web_history_json(gpu.history);
@@ -86,8 +81,8 @@ void query_gpu_load(WebExchange& exchange, wire::ClusterStatus status, wire::Ask
 
   auto respond = [&exchange, status = std::move(status),
                   span = request.span](const wire::ClusterLoad& load) {
-    const auto json = [&](const client::GpuStatus& gpu) { return web_gpu_json(gpu, status); };
-    exchange.succeed({{"span_ms", span}, {"gpus", list_of(client::list_gpus(status, load), json)}});
+    exchange.succeed(
+        {{"span_ms", span}, {"gpus", list_of(client::list_gpus(status, load), web_gpu_json)}});
   };
   if (exchange.is_limited() || gpus == 0) return respond({});
   exchange.query<wire::ClusterLoad>(request, std::move(respond));
