@@ -6,6 +6,7 @@
 #include <cstring>
 
 #include "gpl/core/one_of.h"
+#include "gpl/core/short_list.h"
 #include "gpl/core/text.h"
 #include "gpl/gang/report_line.h"
 
@@ -139,14 +140,10 @@ void Conductor::interrupt() {
   if (std::exchange(is_decided_, true)) return;
   failures_.clear();
   if (!has_any_ended_ || running_.empty()) return;
-  constexpr std::size_t most_named = 8;
   std::vector<std::string> names;
   for (const auto& [rank, node] : running_)
-    if (names.size() < most_named)
-      names.push_back("rank " + std::to_string(rank) + " (" + plan_.peers[node] + ")");
-  if (running_.size() > most_named)
-    names.push_back(std::to_string(running_.size() - most_named) + " more");
-  words_ = in_words(names) + (running_.size() == 1 ? " was" : " were") +
+    names.push_back("rank " + std::to_string(rank) + " (" + plan_.peers[node] + ")");
+  words_ = short_list(names) + (running_.size() == 1 ? " was" : " were") +
            " still running after the other ranks had ended";
 }
 
@@ -167,7 +164,7 @@ std::string Conductor::who_is_missing(Duration waited, const char* source) const
   for (std::uint32_t node = 1; node < plan_.peers.size(); ++node)
     if (round_ == 0 ? !here_.contains(node) : !sites_.contains(node))
       names.push_back(plan_.peers[node]);
-  return in_words(names) + " did not " +
+  return short_list(names) + " did not " +
          (round_ == 0 ? "connect" : "reach " + net::to_text(master_)) + " within " +
          format_duration(waited) + source +
          ". Files may still be transferring, or TCP ports 20000-29999 on " + plan_.peers[0] +

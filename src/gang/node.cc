@@ -12,6 +12,7 @@
 #include "gang/lightning_watch.h"
 #include "gang/tagged_lines.h"
 #include "gpl/core/one_of.h"
+#include "gpl/core/short_list.h"
 #include "gpl/core/text.h"
 #include "gpl/gang/child.h"
 #include "gpl/gang/node_extension.h"
@@ -427,7 +428,7 @@ class Node {
     }
     const std::string why = "gpl: rsh: " + in_quotes(run.host) +
                             " is not a node of this job, which runs on " +
-                            printable(in_words(work_->hosts)) + "\n";
+                            printable(short_list(work_->hosts)) + "\n";
     caller.connection.send(wire::encode(wire::GangMessage{Wrote{true, why}}));
     caller.connection.send(wire::encode(wire::GangMessage{Over{W_EXITCODE(255, 0)}}));
   }

@@ -4,6 +4,7 @@
 
 #include "gpl/cli/output.h"
 #include "gpl/client/cluster.h"
+#include "gpl/core/short_list.h"
 #include "gpl/core/text.h"
 
 namespace gpl::startup {
@@ -75,7 +76,7 @@ Result<std::string> link_through_ssh(SetupHost& source, const SetupHost& target)
 void report_ssh_links(const SetupHost& source, const std::vector<std::string>& targets,
                       const client::Voice& voice) {
   if (targets.empty()) return;
-  voice.say("linked " + source.remote.host_name + " to " + in_words(targets) +
+  voice.say("linked " + source.remote.host_name + " to " + short_list(targets) +
             " through ssh. Its new key in ~/.ssh/authorized_keys there reaches only gpl's port");
 }
 

@@ -4,6 +4,7 @@
 
 #include "gpl/cli/output.h"
 #include "gpl/cli/session.h"
+#include "gpl/core/short_list.h"
 #include "startup/cluster_hosts.h"
 #include "startup/default_cluster.h"
 #include "startup/link_removal.h"
@@ -57,7 +58,8 @@ class ClusterRemoval {
       return unlisted;
     if (!removed_.empty()) prune_configured_hosts(folders_, voice_);
     if (!left.ok() || incomplete_.empty()) return left;
-    return Error{Code::busy, "gpl remains on " + in_words(incomplete_) + ", for the reason above"};
+    return Error{Code::busy,
+                 "gpl remains on " + short_list(incomplete_) + ", for the reason above"};
   }
 
  private:
@@ -123,7 +125,7 @@ class ClusterRemoval {
     if (keeps_trusted_peer) return success();
     if (const std::vector<std::string> rest = peers_without_host(status, hosts_); !rest.empty())
       return refusal_to_remove(
-          "only machines with the role worker would remain: " + in_words(rest) +
+          "only machines with the role worker would remain: " + short_list(rest) +
           ". Remove them first, as in 'gpl init --remove ssh://" + rest.front() + "'");
     if (force_ || status.active.empty()) return success();
     return refusal_to_remove("the cluster has " +

@@ -7,6 +7,7 @@
 #include "gpl/cli/output.h"
 #include "gpl/client/status_table.h"
 #include "gpl/client/submission.h"
+#include "gpl/core/short_list.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/this_process.h"
@@ -230,7 +231,7 @@ class ClusterSetup {
       voice_.complain("warning: " + older +
                       ". 'gpl init --upgrade' installs " GPL_VERSION " while jobs keep running");
     if (!missing_.empty())
-      return Error{Code::io, "the cluster works, but without " + in_words(missing_) +
+      return Error{Code::io, "the cluster works, but without " + short_list(missing_) +
                                  ". Correct the cause above, and repeat this command"};
     if (older.empty() || !options_.upgrades) return success();
     return Error{Code::io, "the upgrade is incomplete: " + older +

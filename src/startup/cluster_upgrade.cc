@@ -94,7 +94,7 @@ Status upgrade_hosts(std::vector<SetupHost>& hosts, const wire::ClusterStatus& s
     }
   }
   if (const std::vector<std::string> others = peers_without_host(status, hosts); !others.empty())
-    voice.complain("not upgrading " + in_words(others) +
+    voice.complain("not upgrading " + short_list(others, "see 'gpl peers'") +
                    ": this command reaches no worker of your account there. If you have one, name "
                    "that host too");
   for (const HostUpgrade& upgrade : upgrades)

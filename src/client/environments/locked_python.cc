@@ -17,6 +17,7 @@
 #include "gpl/client/upload_check.h"
 #include "gpl/config/job_environment.h"
 #include "gpl/core/job_paths.h"
+#include "gpl/core/short_list.h"
 #include "gpl/core/text.h"
 #include "gpl/probe/package_queries.h"
 #include "gpl/probe/pixi_project.h"
@@ -449,7 +450,7 @@ void switch_to_lock(SubmissionRequest& request, const AcceptsRequirement& accept
   warn_of_stale_project(changed, voice);
   if (!comparison.undecided_extras.empty())
     voice.say("warning: the job does not get these extras: " +
-              printable(in_words(comparison.undecided_extras)) +
+              printable(short_list(comparison.undecided_extras)) +
               ". To choose, pass --environment " + relative_path(locked.file) + ":NAME");
   if (!comparison.not_kept.empty())
     voice.say("warning: the job may lack the dependencies of " +

@@ -37,6 +37,7 @@
 #include "gpl/core/grid.h"
 #include "gpl/core/job_kind.h"
 #include "gpl/core/job_paths.h"
+#include "gpl/core/short_list.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
@@ -657,7 +658,7 @@ void QueueWatch::look() {
     if (job == nullptr) return;
     if (is_waiting(*job)) return explain(job->why);
     // A terminal shows how far its files are.
-    if (!eagerly_) say("waiting to start on " + joined(job->where, ", "));
+    if (!eagerly_) say("waiting to start on " + short_list(job->where));
   });
 }
 

@@ -392,7 +392,7 @@ std::string cluster_line(const wire::ClusterStatus& status) {
 }
 
 std::string format_cluster_summary(const wire::ClusterStatus& status, const Screen& screen) {
-  const std::string lines = cluster_line(status);
+  std::string lines = cluster_line(status);
   if (!screen.width) return lines;
   const Style style = status.leader.empty() ? Style::bad
                       : status.unprotected || !std::ranges::all_of(status.peers, wire::is_reachable)

@@ -22,6 +22,7 @@
 #include "gpl/core/requeue.h"
 #include "gpl/core/scheduler.h"
 #include "gpl/core/service.h"
+#include "gpl/core/short_list.h"
 #include "gpl/core/text.h"
 #include "gpl/core/upgrade.h"
 
@@ -206,7 +207,7 @@ std::string refusal_headline(const ClusterState& state, const JobRecord& job, In
     if (!each.cause->empty()) cause = *each.cause;
   }
   if (names.empty()) return "";
-  return "waiting: " + in_words(names) + " could not start it (" + cause + "). Retrying in " +
+  return "waiting: " + short_list(names) + " could not start it (" + cause + "). Retrying in " +
          format_short(milliseconds(soonest.count_ms + 999));
 }
 

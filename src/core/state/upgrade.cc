@@ -7,6 +7,7 @@
 #include "gpl/core/grid.h"
 #include "gpl/core/job_kind.h"
 #include "gpl/core/levels.h"
+#include "gpl/core/short_list.h"
 #include "gpl/core/text.h"
 
 namespace gpl {
@@ -60,7 +61,8 @@ Status check_feature_level(const ClusterState& state, FeatureLevel level) {
   std::ranges::sort(behind);
   return Error{Code::unsupported,
                "the request uses an option of " + needed + ", but the cluster is at level " +
-                   std::to_string(state.feature_level()) + ". Upgrade gpl on " + in_words(behind) +
+                   std::to_string(state.feature_level()) + ". Upgrade gpl on " +
+                   short_list(behind, "see 'gpl doctor'") +
                    " (or raise max_feature_level there), or leave the option out"};
 }
 
@@ -97,7 +99,7 @@ std::string format_keeper_wait(const ClusterState& state, const JobDescription& 
     if (!keeper_supports(offer, job)) names.push_back(offer.name);
   }
   if (names.empty()) return "";
-  return "waiting for a newer keeper, which starts on " + in_words(names) +
+  return "waiting for a newer keeper, which starts on " + short_list(names) +
          " once the jobs running there have ended";
 }
 

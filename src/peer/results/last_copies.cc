@@ -83,7 +83,7 @@ void LastCopies::exclude_salvaged(const std::set<JobId>& with_output) {
 }
 
 std::vector<std::string> LastCopies::describe(const Losses& losses) {
-  constexpr std::size_t max_named_jobs = 20;
+  constexpr std::size_t max_named_jobs = 5;
   std::vector<std::string> lines;
   std::size_t named = 0;
   for (auto at = losses.rbegin(); at != losses.rend() && named < max_named_jobs; ++at, ++named)
