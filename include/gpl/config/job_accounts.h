@@ -12,7 +12,7 @@
 #include "gpl/core/job.h"
 #include "gpl/core/result.h"
 
-/// The accounts under which the system worker runs jobs. See docs/isolation.md.
+/// The accounts under which the system worker runs jobs. See gpl-worker(1).
 namespace gpl::config {
 
 /// Not in /etc/gpl, which the worker can write to.

@@ -7,7 +7,7 @@
 #include "gpl/core/device.h"
 #include "gpl/core/environment.h"
 
-/// Decides whether a framework build can drive a card. docs/gpu-compatibility.md has the same table
+/// Decides whether a framework build can drive a card. gpl-devices(1) has the same table
 /// with its sources. Anything that is unknown counts as compatible.
 namespace gpl {
 

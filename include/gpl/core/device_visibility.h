@@ -37,7 +37,7 @@ enum class OtherCards { accessible, hidden };
 void mark_certain_indexes(std::vector<Accelerator>& offered, const std::vector<Accelerator>& all);
 
 /// The variables that select `chosen`, and no other of `devices`, in each vendor's runtime.
-/// docs/gpu-devices.md lists them. A card is named by its index if all cards before it work and are
+/// gpl-run(1) lists them. A card is named by its index if all cards before it work and are
 /// not in MIG mode, and otherwise by its UUID. With the other cards hidden, runtimes count only the
 /// job's own, from 0.
 ///
