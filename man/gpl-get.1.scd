@@ -34,7 +34,7 @@ checkpoint; see *gpl-run*(1).
 _JOB_ is a job number, a list such as *1-3,8*, a job name, *last* or *all*. See JOBS in
 *gpl*(1). _JOB_ can also be a local run such as *L3*; see *gpl-history*(1). Without a
 cluster or with *--local*, every _JOB_ refers to a local run, and *last* is the newest one
-that has files. _JOB_._TASK_ selects one task of an array.
+that has files, with a warning if there was a later one. _JOB_._TASK_ selects one task of an array.
 
 The first argument that is not a _JOB_ starts the patterns, so write *./12* for a file
 named 12. _PATTERN_ is a glob, as for *--out* in *gpl-run*(1). By default all files are

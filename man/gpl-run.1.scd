@@ -1127,7 +1127,7 @@ From the rest of the project, a job gets:
 - Existing directories that *--out* or *--checkpoint* names, without further content.
 
 The first job from a directory names the ignored and untracked paths that are not sent,
-except caches and environments. So does the first job after that list changes.
+except caches, environments and those that a _.gplignore_ excludes. So does the first job after that list changes.
 
 *--stage* _PATH_ overrides these rules, and *--stage .* stages the whole current directory.
 If its other files exceed the default staging limit

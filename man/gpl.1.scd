@@ -549,8 +549,9 @@ searches are those of the shell that started the peer.
 
 Jobs and local runs share one sequence of numbers. In *gpl get*, *ls*, *compare* and
 *forget*, a number, a name, *last* and *all* cover both. Other commands see only the queue,
-and warn if a later local run is the better match. *--data*, *--after* and *gpl cancel*
-refuse in that case.
+and warn if a later local run is the better match. *--data*, *--after*, *gpl rerun* and
+*gpl cancel* refuse in that case. A local run that kept no files does not count for *last* in
+the first four commands, which then warn.
 
 No private queue is created inside a job, in a Slurm allocation, where *sbatch --version*
 succeeds or takes over 2 seconds, on a machine with a system worker, or while you have a

@@ -172,7 +172,8 @@ client::JobScope scope_of(const Command& command, const ParsedOptions& options) 
   client::JobScope scope;
   scope.everyone = options.has("everyone");
   scope.active = command.needs == Needs::active_jobs;
-  if (&command == &cancel_command) scope.on_later_run = client::JobScope::OnLaterRun::refuse;
+  if (&command == &cancel_command || &command == &rerun_command)
+    scope.on_later_run = client::JobScope::OnLaterRun::refuse;
   scope.details = command.needs == Needs::job || command.needs == Needs::jobs;
   return scope;
 }

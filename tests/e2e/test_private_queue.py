@@ -200,6 +200,7 @@ def test_numbers_names_and_last_find_both_local_runs_and_jobs(run):
     assert [fetched(word) for word in (1, 2, 3, "last", "train")] == list("abcdd")
     assert make("e") == 5
     assert "the later local run L5 is not in the queue" in run("logs", "last").stderr.decode()
+    assert b"means local run L5" in run("rerun", "last").stderr
     assert fetched("last") == "e"
     make("f")
     for word in ("last", "train"):
@@ -301,3 +302,14 @@ def test_joining_a_cluster_keeps_the_queue(gpl):
         ok(lab2, "get", *PRIVATE, "1")
         assert (lab2.work / "model").read_text() == "weights\n"
         ok(lab2, "wait", *PRIVATE, ok(lab2, "rerun", *PRIVATE, "1"))
+
+
+@pytest.mark.keeps_files
+@pytest.mark.parametrize("has_queue", [False, True])
+def test_last_warns_if_it_passes_over_a_run_without_files(run, has_queue):
+    if has_queue:
+        ok(run, "wait", ok(run, "submit", "--", "true"))
+    ok(run, "run", "--", "touch", "model")
+    assert run("ls", "last").stderr == b""
+    run("run", "--", "false")
+    assert f"the later run L{2 + has_queue} kept no files" in run("get", "last", text=True).stderr

@@ -72,6 +72,7 @@ def test_ignore_files_above_and_git_filters_withhold_files(sh):
     sh("cd ..; put .gplignore private; touch private exp/private keys model notes; commit")
     done = sh.run(job("ls; ls .."))
     assert done.stdout.split() == ["input", "config", "exp", "model", "notes"]
+    assert "private" not in done.stderr
     assert any("keys" in line and "decrypt" in line for line in done.stderr.splitlines())
 
 

@@ -218,6 +218,17 @@ void report_salvaged_numbers(const std::vector<std::string>& words, bool has_cho
           (has_chosen ? ". The number alone now means " + client::local_name(run.job) : ""));
 }
 
+/// A run that left no files, or delivered them all, has no directory and is passed over.
+void warn_of_later_run(const JobsAndRuns& chosen, const client::Voice& voice) {
+  if (!chosen.jobs.empty() || chosen.runs.size() != 1) return;
+  const Result<JobId> newest = chosen.folders->newest_named("last");
+  if (newest.ok() && newest.value() <= chosen.runs.front().job) return;
+  voice.complain("warning: 'last' means " + client::local_name(chosen.runs.front().job) +
+                 (newest.ok() ? " here, because the later run " +
+                                    client::local_name(newest.value()) + " kept no files"
+                              : ", but there may be a later run: " + newest.error().message));
+}
+
 }  // namespace
 
 bool names_jobs_or_runs(const std::string& word) { return selector_of_any(word).ok(); }
@@ -226,6 +237,8 @@ Result<JobsAndRuns> choose_jobs_and_runs(Call& call, const std::vector<std::stri
                                          client::JobScope scope) {
   Result<JobsAndRuns> chosen = choose_as_typed(call, words, scope);
   if (!call.session) report_salvaged_numbers(words, chosen.ok(), call.voice);
+  if (chosen.ok() && words == std::vector<std::string>{"last"})
+    warn_of_later_run(chosen.value(), call.voice);
   // A command that needs a unique name deletes, so it gets no substitute.
   if (words.size() != 1 || words.front() != "last" || scope.needs_unique_name ||
       call.options.has("peers"))

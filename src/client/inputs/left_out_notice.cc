@@ -81,7 +81,9 @@ void announce_left_out(const SubmissionRequest& request, const artifact::Selecti
     const auto is_inside = [&](const std::string& path) {
       return (path + "/").starts_with(item.path + "/");
     };
-    if (is_cache_or_environment(request.source, item) || data.contains(item.path) ||
+    // A .gplignore has no other purpose than to keep files from jobs.
+    if (item.rule.find(".gplignore") != std::string::npos ||
+        is_cache_or_environment(request.source, item) || data.contains(item.path) ||
         std::ranges::any_of(packages, is_inside) ||
         std::ranges::count(outputs.literal_paths(), relative_path(item.path)) > 0 ||
         (job.checkpoint && !*job.checkpoint->is_pattern &&

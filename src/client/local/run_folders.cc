@@ -17,6 +17,7 @@
 #include "gpl/auth/handshake.h"
 #include "gpl/client/salvaged_runs.h"
 #include "gpl/config/folders.h"
+#include "gpl/config/private_queue.h"
 #include "gpl/core/irreplaceable.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
@@ -187,7 +188,10 @@ Status RunFolders::record_name(const std::string& name, JobId job) const {
 }
 
 Result<JobId> RunFolders::newest_named(const std::string& name) const {
-  const std::string file = "named/" + file_of_name(name);
+  // Without a queue, no name is recorded, and the counter numbers only runs.
+  const bool is_counter =
+      name == "last" && !config::find_private_queue(path_.substr(0, path_.rfind('/')));
+  const std::string file = is_counter ? "last" : "named/" + file_of_name(name);
   const Result<std::string> text = posix::read_file_at(folder_.get(), file, 24);
   if (!text.ok() && text.error().code == Code::not_found) return JobId{};
   if (const auto number = text.ok() ? number_in<std::uint64_t>(text.value()) : std::nullopt)
