@@ -33,6 +33,11 @@ function(gpl_precompile name)
   add_library(${name} OBJECT EXCLUDE_FROM_ALL "${CMAKE_CURRENT_BINARY_DIR}/${name}.cc")
   target_include_directories(${name} PRIVATE "${CMAKE_SOURCE_DIR}/include" "${CMAKE_SOURCE_DIR}/src")
   target_precompile_headers(${name} PRIVATE <filesystem> <functional> <thread> <gpl/wire/codec.h> ${ARGN})
+  if(CMAKE_CXX_COMPILER_LAUNCHER MATCHES "ccache$")
+    # #pragma once compares whole files, so a changed comment must be a cache miss. Depend mode hashes the files.
+    set(launcher env CCACHE_DEPEND=1 CCACHE_NAMESPACE=precompiled ${CMAKE_CXX_COMPILER_LAUNCHER})
+    set_target_properties(${name} PROPERTIES CXX_COMPILER_LAUNCHER "${launcher}")
+  endif()
 endfunction()
 
 # gpl_use_precompiled(TARGET NAME): the target must have the same optimization level as NAME.
