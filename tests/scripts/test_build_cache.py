@@ -19,11 +19,12 @@ def test_a_changed_comment_does_not_reuse_the_precompiled_header(tmp_path):
         add_library(user STATIC user.cc)
         target_include_directories(user PRIVATE include)
         gpl_use_precompiled(user headers)""")
-    (tmp_path / "user.cc").write_text('#include "gpl/wire/codec.h"\n')
     header = tmp_path / "include/gpl/wire/codec.h"
     header.parent.mkdir(parents=True)
     for comment in "one", "another":
         header.write_text(f"#pragma once\n// {comment}\nstruct Message {{}};\n")
+        (tmp_path / "user.cc").write_text(f'#include "gpl/wire/codec.h"\nint {comment};\n')
+        shutil.rmtree(tmp_path / "build", ignore_errors=True)  # as in a new clone
         done = subprocess.run("cmake -B build -G Ninja && ninja -C build", shell=True, cwd=tmp_path, text=True,
                               env={**os.environ, "CCACHE_DIR": str(tmp_path / "cache")}, capture_output=True)
         assert done.returncode == 0, done.stdout + done.stderr
