@@ -780,7 +780,8 @@ gpl worker --detach
 gpl worker --join --detach
 gpl worker --offer cuda:0 --cpus 8 --memory 24Gi
 gpl worker --ephemeral --join=login1 --idle-timeout 10m
-gpl invite spot --role worker | ssh spot1 gpl worker --ephemeral --ticket-file - --detach
+gpl invite spot --role worker |
+  ssh spot1 gpl worker --ephemeral --ticket-file - --detach
 ```
 
 # SEE ALSO
