@@ -11,7 +11,7 @@ here = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(here.parent / "e2e"))
 from cluster import Cluster, Node  # noqa: E402
 
-TASK = """echo '{"step": -1, "loss": '$0'}' > metrics.json; cat history metrics.json > log.jsonl"""
+TASK = """echo '{"step": 1000000, "loss": '$0'}' > metrics.json; cat history metrics.json > log.jsonl"""
 
 
 def median_seconds(node: Node, job: int, tasks: int, options: list[str]) -> float:
