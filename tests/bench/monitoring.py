@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """monitoring.py [PEERS [JOBS]]: the cost of sampling, and how soon the page of `gpl web` appears in Chromium.
 
-The default is 100 peers and 100,000 held jobs. One peer is permanent, and the others are ephemeral workers. Each has
-8 simulated GPUs. Requires root.
+The default is 50 peers and 100,000 held jobs. One peer is permanent, and the others are ephemeral workers. Each has
+8 simulated GPUs. Requires root, and about 13 GB of memory, because each peer holds the whole queue.
 """
 import os
 import pathlib
@@ -82,7 +82,7 @@ def measure_views(node):
     print(f"gpl metrics: {(time.perf_counter() - started) * 1000:.0f} ms")
 
 
-def main(peers=100, jobs=100_000):
+def main(peers=50, jobs=100_000):
     with tempfile.TemporaryDirectory(prefix="gpl-bench-") as base, Cluster(GPL, pathlib.Path(base), 0) as cluster:
         node = add_gpu_node(cluster, 8)
         with Cluster(GPL, node.place.base, 0) as other:
