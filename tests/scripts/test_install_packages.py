@@ -37,3 +37,15 @@ def test_only_the_services_that_were_enabled_before_stay_enabled(tmp_path, statu
                           env={"PATH": f"{tmp_path}:/usr/bin:/bin"})
     assert done.stdout.split() == ["failed"] * (status != 0) + ["K01new", "S02old", "masked.service", "old.service"]
     assert "these services stay disabled: new." in done.stderr
+
+
+def test_two_installations_take_turns(tmp_path):
+    if subprocess.run(["unshare", "-rm", "true"], check=False).returncode != 0:
+        pytest.skip("needs user namespaces")
+    (tmp_path / "apt-get").write_text("#!/bin/sh -e\nmkdir /run/busy\nsleep 0.3\nrmdir /run/busy\n")
+    (tmp_path / "apt-get").chmod(0o755)
+    both = ('for directory in /etc /run /usr/sbin; do mount -t tmpfs none $directory; done\n'
+            '"$0" first & "$0" second; wait $!')
+    done = subprocess.run(["unshare", "-rm", "sh", "-ec", both, SCRIPT], capture_output=True, text=True, check=False,
+                          env={"PATH": f"{tmp_path}:/usr/bin:/bin"})
+    assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
