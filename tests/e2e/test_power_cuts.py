@@ -26,6 +26,11 @@ SEED = int(os.environ.get("POWER_SEED", random.randrange(10**6)))
 SIZES = {"empty": 0, "small": 100, "medium": 300_000, "large": 5_000_000}
 
 
+def reports_damage(errors):
+    """The second message is for a worker that reported the outcome after its disk had stopped."""
+    return b"may be incomplete" in errors or b"cannot be verified" in errors
+
+
 class Job:
     """Writes files whose content names the job, the task and the file."""
 
@@ -103,7 +108,7 @@ class Lab:
         if got.returncode == 0:
             assert (wrong, absent) == ([], [])
             return "whole"
-        assert got.stderr and (not wrong or b"may be incomplete" in got.stderr), got.stderr
+        assert got.stderr and (not wrong or reports_damage(got.stderr)), got.stderr
         return "reported"
 
 
@@ -146,7 +151,7 @@ def test_a_result_is_whole_or_reported_after_a_power_cut(lab):
         job.number = lab.find(job)
         assert job.number or not was_acknowledged
         fate = lab.check_stored(job, was_acknowledged) if job.number else "not submitted"
-        assert not wrong or fate == "job failed" or b"may be incomplete" in errors, f"cut {number} of the {victim}"
+        assert not wrong or fate == "job failed" or reports_damage(errors), f"cut {number} of the {victim}"
         tally[victim, "acknowledged" if was_acknowledged else fate] += 1
 
         for earlier in acknowledged[-1:]:
