@@ -254,3 +254,26 @@ def test_a_revocation_survives_a_recovery_by_a_peer_that_missed_it(gpl):
         # A ticket of the same name must not hide the machine.
         ok(two, "invite", "lab1")
         assert "the machine lab1 and 1 unused ticket" in refused(two, "revoke", "lab1", code=0)
+
+
+def test_a_revocation_that_is_only_in_the_discarded_log_is_repeated_even_after_a_restart(gpl):
+    with lab(gpl, 3, "laptop") as (one, two, three, laptop):
+        admit(two, laptop, "bob")
+        eventually(lambda: [path for path in one.state.glob("gpl/*/peer/roster") if b"laptop" in path.read_bytes()])
+        [roster] = one.state.glob("gpl/*/peer/roster")
+        before_revocation = roster.read_bytes()
+        two.worker.kill()
+        two.worker.wait()
+        ok(one, "revoke", "bob")
+        for machine in (one, three):
+            machine.worker.kill()
+            machine.worker.wait()
+        # As if lab1 had died before it saved the roster. Without a majority, it does not apply its log again.
+        roster.write_bytes(before_revocation)
+        two.work_on(wait=False)
+        ok(two, "peers", "recover")
+        one.work_on(wait=False)
+        eventually(lambda: "has undone the revocation of bob" in one.said(), what="that lab1 finds the revocation")
+        one.stop()
+        start(one)
+        eventually(lambda: b"was revoked" in laptop("status").stderr, what="that lab1 repeats the revocation")

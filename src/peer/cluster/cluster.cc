@@ -19,6 +19,7 @@
 #include "gpl/posix/loop_state.h"
 #include "gpl/posix/random.h"
 #include "gpl/probe/machine.h"
+#include "peer/cluster/log/discarded_log.h"
 
 namespace gpl::peer {
 namespace {
@@ -260,7 +261,7 @@ void Cluster::join_epoch(std::uint64_t epoch) {
   if (epoch <= std::max(read_epoch(local_.state_folder), state != nullptr ? state->epoch() : 0))
     return;
   const std::string folder = local_.state_folder + "/peer/log";
-  const std::string old = folder + "-before-" + std::to_string(epoch);
+  const std::string old = discarded_log_path(local_.state_folder, epoch);
   local_.note(
       "the cluster was taken over with 'gpl peers recover' while this peer was unreachable. This "
       "peer is joining again. Its old write-ahead log is kept in " +

@@ -1,11 +1,15 @@
 #include "peer/cluster/roster_sync.h"
 
+#include <fcntl.h>
+
 #include <algorithm>
 #include <utility>
 
 #include "gpl/peer/identity.h"
 #include "gpl/posix/clock.h"
+#include "gpl/posix/file.h"
 #include "gpl/posix/random.h"
+#include "peer/cluster/log/discarded_log.h"
 
 namespace gpl::peer {
 namespace {
@@ -17,6 +21,19 @@ bool only_adds_ephemeral_workers(const Roster& before, const Roster& after) {
          added != after.members.end() &&
          std::all_of(added, after.members.end(),
                      [](const MemberRecord& member) { return *member.is_ephemeral; });
+}
+
+/// Returns the latest roster that this peer had before it joined `epoch`. The saved one lags behind
+/// the log, which may have been discarded before it was replayed.
+Roster roster_before_epoch(const LocalPeer& local, const Roster& saved, std::uint64_t epoch) {
+  const std::string log = discarded_log_path(local.state_folder, epoch);
+  if (local.is_ephemeral || !posix::exists_at(AT_FDCWD, log).value_or(true)) return saved;
+  const Result<ClusterState> logged = replay_closed_log(log);
+  if (logged.ok())
+    return saved.version < logged.value().roster().version ? logged.value().roster() : saved;
+  local.note("cannot read the revocations in " + log + ": " + logged.error().message +
+             ". Check 'gpl members'");
+  return saved;
 }
 
 }  // namespace
@@ -79,7 +96,8 @@ void RosterSync::adopt(const Roster& roster) {
 /// voter are left to an administrator, because the cluster may now depend on it.
 void RosterSync::repeat_revocations(const Roster& recovered) {
   const PublicKey own_key = auth::bytes_of(mesh_.options().own.public_half);
-  for (const MemberRecord& old : mesh_.roster().members) {
+  const Roster before = roster_before_epoch(local_, mesh_.roster(), recovered.version.epoch);
+  for (const MemberRecord& old : before.members) {
     const MemberRecord* again = recovered.find(old.key);
     if (!old.revoked_at || again == nullptr || again->revoked_at || again->added_at != old.added_at)
       continue;
@@ -99,6 +117,8 @@ void RosterSync::repeat_revocations(const Roster& recovered) {
 
 void RosterSync::save() {
   if (local_.is_ephemeral || saves_.pending() > 0) return;
+  // After a restart, the old roster makes this peer find the lost revocations again.
+  if (!lost_revocations_.empty()) return;
   saves_.ask(
       [directory = local_.state_folder, roster = mesh_.roster()] {
         return write_roster(directory, roster);
@@ -129,9 +149,18 @@ void RosterSync::enforce() {
 
 void RosterSync::tick() {
   if (!is_saved_) save();
-  if (replicated_.known_state() != nullptr && replicated_.consensus().led_since())
-    for (const command::ChangeRoster& revocation : std::exchange(lost_revocations_, {}))
-      replicated_.propose(revocation, [](const auto&) {});
+  if (replicated_.known_state() != nullptr && replicated_.consensus().led_since()) {
+    // They stay in the list until the cluster has decided. Applying one twice changes nothing.
+    const std::vector<command::ChangeRoster> revocations = lost_revocations_;
+    for (const command::ChangeRoster& revocation : revocations) {
+      const auto decided = [this, request = revocation.request](const Result<Applied>& applied) {
+        if (applied.ok() || is_final(applied.error()))
+          std::erase_if(lost_revocations_,
+                        [&](const auto& lost) { return lost.request == request; });
+      };
+      replicated_.propose(revocation, ticket_.guard(decided));
+    }
+  }
   // The leader may be a machine that joined while this one was away.
   if (replicated_.is_open() && !replicated_.consensus().led_since())
     for (const PeerId peer : mesh_.up()) request_from(peer);

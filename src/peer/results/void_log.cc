@@ -10,15 +10,11 @@
 
 #include "gpl/artifact/hard_links.h"
 #include "gpl/attempt/attempt_folder.h"
-#include "gpl/core/bursts.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/file_system.h"
-#include "gpl/store/disk.h"
-#include "gpl/store/wal_recovery.h"
-#include "gpl/wire/codec.h"
-#include "peer/cluster/log/snapshots.h"
+#include "peer/cluster/log/discarded_log.h"
 
 namespace gpl::peer {
 namespace {
@@ -43,31 +39,6 @@ std::vector<std::uint64_t> held_epochs(const std::string& state_directory) {
         if (const auto epoch = number_in<std::uint64_t>(name.substr(hold_prefix.size())))
           epochs.push_back(*epoch);
   return epochs;
-}
-
-/// Applies uncommitted entries too, because the log does not record which ones were committed.
-Result<ClusterState> replay_void_log(const std::string& path) {
-  const auto disk = store::FolderDisk::open_to_read(path);
-  if (!disk.ok()) return disk.error();
-  const Result<std::vector<std::string>> names = disk.value()->list();
-  if (!names.ok()) return names.error();
-  if (!store::has_segments(names.value())) return store::damage("it has no segment files");
-  const Result<store::Recovered> log = store::recover(*disk.value(), names.value(), {});
-  if (!log.ok()) return log.error();
-  ClusterState state;
-  if (!log.value().snapshot_name.empty()) {
-    auto loaded = Snapshots::load(*disk.value(), log.value().snapshot_name);
-    if (!loaded.ok()) return loaded.error();
-    state = std::move(loaded.value().state);
-  }
-  for (const raft::Entry& entry : log.value().restored.entries) {
-    if (entry.kind != raft::EntryKind::command) continue;
-    auto commands = wire::decode<std::vector<Command>>(entry.data);
-    if (!commands.ok()) return commands.error();
-    expand_burst(commands.value());
-    for (const Command& command : commands.value()) (void)state.apply(command);
-  }
-  return state;
 }
 
 /// Returns the newest attempt of each spawned call. One that ended while the cluster had no leader
@@ -157,7 +128,7 @@ Status find_held_items(const std::string& hold, const artifact::ChunkStore& stor
 
 Status hold_logged_items(const std::string& state_directory, std::uint64_t epoch,
                          const artifact::ChunkStore& store) {
-  const Result<ClusterState> state = replay_void_log(state_directory + "/peer/log");
+  const Result<ClusterState> state = replay_closed_log(state_directory + "/peer/log");
   if (!state.ok()) return state.error();
   const std::string path = hold_path(state_directory, epoch);
   Status status = posix::make_folders(path, 0700);
@@ -186,9 +157,9 @@ Result<std::vector<JobHoldings>> read_held_items(const std::string& state_direct
                                                  const artifact::ChunkStore& store) {
   std::vector<JobHoldings> holdings;
   for (const std::uint64_t epoch : held_epochs(state_directory)) {
-    const std::string log = state_directory + "/peer/log-before-" + std::to_string(epoch);
+    const std::string log = discarded_log_path(state_directory, epoch);
     if (!posix::exists_at(AT_FDCWD, log).value_or(true)) continue;
-    const Result<ClusterState> state = replay_void_log(log);
+    const Result<ClusterState> state = replay_closed_log(log);
     if (!state.ok()) return state.error();
     Status status = success();
     state.value().for_each_job([&](const JobRecord& job) {
