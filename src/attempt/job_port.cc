@@ -61,10 +61,10 @@ std::string with_port(std::string text, std::uint16_t port) {
   return text;
 }
 
-wire::from_keeper::ListenerFound find_listener(const std::map<std::uint64_t, std::string>& own,
+wire::from_keeper::ListenerFound find_listener(const std::vector<posix::TcpListener>& listeners,
+                                               const std::map<std::uint64_t, std::string>& own,
                                                std::uint16_t port, bool is_assigned) {
   constexpr std::size_t max_named_ports = 3;
-  const std::vector<posix::TcpListener> listeners = posix::tcp_listeners();
   wire::from_keeper::ListenerFound found;
   found.port = port;
   std::set<std::uint16_t> other_ports;
@@ -81,7 +81,11 @@ wire::from_keeper::ListenerFound find_listener(const std::map<std::uint64_t, std
   }
   if (!found.host.empty()) return found;
 
-  found.is_foreign = std::ranges::count(listeners, port, &posix::TcpListener::port) > 0;
+  // A listener that has been closed since may have been the job's.
+  const auto listener = std::ranges::find(listeners, port, &posix::TcpListener::port);
+  found.is_foreign =
+      listener != listeners.end() &&
+      std::ranges::count(posix::tcp_listeners(), listener->inode, &posix::TcpListener::inode) > 0;
   found.problem = found.is_foreign ? "port " + std::to_string(port) + " belongs to another program"
                                    : "nothing listens on port " + std::to_string(port) + " yet";
   if (const Status usable = posix::check_inspection_tools(); !usable.ok())

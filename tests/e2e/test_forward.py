@@ -4,12 +4,15 @@ import hashlib
 import os
 import signal
 import socket
+import subprocess
 import time
 
 import pytest
+from capabilities import needs
 from conftest import as_nobody, eventually
 from machines import machines
 from namespaces import needs_namespaces
+from processes import alive
 from services import (Port, control, forward, lab, read_all, read_until, receive, send, serve, server, service,
                       socket_in, wait_for)
 from test_habits import said
@@ -79,6 +82,8 @@ def test_each_connection_goes_to_the_replica_with_the_fewest(laptop):
     serve(laptop, "--replicas", "2")
     wait_for(laptop, ready=2)
     port = forward(laptop)
+    # The forward may learn of one replica before the other.
+    eventually(lambda: len({port.get()["env"]["GPL_TASK_ID"] for _ in range(4)}) == 2)
     by_replica = collections.defaultdict(list)
     for connection in [port.connect("/") for _ in range(60)]:
         by_replica[receive(connection)["env"]["GPL_TASK_ID"]].append(connection)
@@ -86,7 +91,8 @@ def test_each_connection_goes_to_the_replica_with_the_fewest(laptop):
         connection.close()
     expected = [0, len(by_replica["1"])]
     eventually(lambda: [replica["connections"] for replica in service(laptop)["replicas"]] == expected)
-    assert {port.get()["env"]["GPL_TASK_ID"] for _ in range(10)} == {"0"}
+    # The forward counts a closed connection a little longer than the worker does.
+    eventually(lambda: {port.get()["env"]["GPL_TASK_ID"] for _ in range(20)} == {"0"})
 
 
 def test_a_connection_that_is_full_in_both_directions_ends_with_either_side(laptop):
@@ -147,6 +153,26 @@ def test_a_forward_survives_its_peer_and_its_service(laptop):
     serve(laptop, version="v2")
     read_until(port.process.stderr, b"service web is back")
     assert port.get()["version"] == "v2"
+
+
+@needs("ptrace_attach")
+def test_a_server_that_starts_during_the_search_for_it_is_not_taken_for_another_program(laptop):
+    control(laptop, "v1.closed").touch()
+    said(laptop, "submit", *server(laptop, port=6006))
+    eventually(lambda: "started v1" in said(laptop, "logs", "1"))
+    [keeper] = (process.pid for process in alive() if process.name == "gpl-keeper")
+    # The keeper's query for the machine's listeners waits until strace is terminated.
+    with subprocess.Popen(["strace", "-e", "trace=socket", "-e", "inject=socket:delay_enter=600s", "-p", str(keeper)],
+                          stderr=subprocess.PIPE) as tracer:
+        try:
+            assert b"attached" in tracer.stderr.readline()
+            connection = forward(laptop, 1, 6006).connect("/")
+            assert tracer.stderr.read(17) == b"socket(AF_NETLINK"
+            control(laptop, "v1.closed").unlink()
+            eventually(lambda: socket_in(laptop.lab1).connect_ex(("127.0.0.1", 6006)) == 0)
+        finally:
+            tracer.terminate()
+    assert receive(connection)["version"] == "v1"
 
 
 def test_a_forward_reaches_only_the_ports_of_its_job(laptop):

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "gpl/posix/tcp_sockets.h"
 #include "gpl/wire/keeper_message.h"
 
 /// Chooses TCP ports for jobs, and finds the sockets on which they listen.
@@ -23,7 +24,10 @@ std::string with_port(std::string text, std::uint16_t port);
 
 /// Finds the socket among `own`, a result of posix::sockets_of, that listens on the port. The
 /// result has no `request`. `is_assigned`: gpl gave the job this port.
-wire::from_keeper::ListenerFound find_listener(const std::map<std::uint64_t, std::string>& own,
+/// List `listeners` before the job's processes and sockets. Otherwise a server that starts in
+/// between appears to be another program.
+wire::from_keeper::ListenerFound find_listener(const std::vector<posix::TcpListener>& listeners,
+                                               const std::map<std::uint64_t, std::string>& own,
                                                std::uint16_t port, bool is_assigned);
 /// The warning for ListenerFound::is_exposed.
 std::string format_exposure(std::uint16_t port, std::string_view peer);

@@ -238,6 +238,7 @@ void KeptAttempt::supervise_replica(const ServiceOptions& service) {
 }
 
 wire::from_keeper::ListenerFound KeptAttempt::find_own_listener(std::uint16_t wanted_port) {
+  const std::vector<posix::TcpListener> listeners = posix::tcp_listeners();
   std::vector<pid_t> processes;
   const auto is_guard = [this](pid_t pid) {
     return posix::parent_of(pid) == (mounts().space() ? mounts().space()->pid() : ::getpid());
@@ -250,7 +251,8 @@ wire::from_keeper::ListenerFound KeptAttempt::find_own_listener(std::uint16_t wa
   };
   add_tree_of(ended() ? 0 : pid());
   for (const auto& [number, exec] : execs_) add_tree_of(exec->pid());
-  auto found = find_listener(mounts().space() ? sockets_in(*mounts().space(), processes)
+  auto found = find_listener(listeners,
+                             mounts().space() ? sockets_in(*mounts().space(), processes)
                                               : posix::sockets_of(with_docker_processes(processes)),
                              wanted_port != 0 ? wanted_port : port(), wanted_port == 0);
   found.request = {order().fence, wanted_port};

@@ -66,9 +66,10 @@ void LocalForward::connect(const std::shared_ptr<Relay>& relay) {
   };
   if (!is_listening() && next_search_ <= loop_.now()) {
     next_search_ = loop_.now() + server_search_interval;
+    const std::vector<posix::TcpListener> listeners = posix::tcp_listeners();
     server_ = attempt::find_listener(
-        posix::sockets_of(attempt::with_docker_processes(posix::descendants(false))), job_port_,
-        true);
+        listeners, posix::sockets_of(attempt::with_docker_processes(posix::descendants(false))),
+        job_port_, true);
     if (server_.is_exposed) listener_->warn(attempt::format_exposure(job_port_, "this machine"));
   }
   // The relay owns the timer and the dialer, so it is alive when they call.
