@@ -81,7 +81,7 @@ wire::from_keeper::ListenerFound find_listener(const std::vector<posix::TcpListe
   }
   if (!found.host.empty()) return found;
 
-  // A listener that has been closed since may have been the job's.
+  // A listener that has been closed since `listeners` was read may have been the job's.
   const auto listener = std::ranges::find(listeners, port, &posix::TcpListener::port);
   found.is_foreign =
       listener != listeners.end() &&

@@ -23,17 +23,24 @@ bool only_adds_ephemeral_workers(const Roster& before, const Roster& after) {
                      [](const MemberRecord& member) { return *member.is_ephemeral; });
 }
 
-/// Returns the latest roster that this peer had before it joined `epoch`. The saved one lags behind
+/// Returns the members that this peer knew before it joined `epoch`. The saved roster lags behind
 /// the log, which may have been discarded before it was replayed.
-Roster roster_before_epoch(const LocalPeer& local, const Roster& saved, std::uint64_t epoch) {
+std::vector<MemberRecord> members_before_epoch(const LocalPeer& local, const Roster& saved,
+                                               std::uint64_t epoch) {
+  std::vector<MemberRecord> members = saved.members;
   const std::string log = discarded_log_path(local.state_folder, epoch);
-  if (local.is_ephemeral || !posix::exists_at(AT_FDCWD, log).value_or(true)) return saved;
+  if (local.is_ephemeral || !saved.is_in_use() || !posix::exists_at(AT_FDCWD, log).value_or(true))
+    return members;
   const Result<ClusterState> logged = replay_closed_log(log);
-  if (logged.ok())
-    return saved.version < logged.value().roster().version ? logged.value().roster() : saved;
-  local.note("cannot read the revocations in " + log + ": " + logged.error().message +
-             ". Check 'gpl members'");
-  return saved;
+  if (!logged.ok()) {
+    local.note("cannot read the revocations in " + log + ": " + logged.error().message +
+               ". Check 'gpl members'");
+    return members;
+  }
+  for (const MemberRecord& member : logged.value().roster().members)
+    if (member.revoked_at && std::ranges::count(saved.members, member) == 0)
+      members.push_back(member);
+  return members;
 }
 
 }  // namespace
@@ -96,8 +103,8 @@ void RosterSync::adopt(const Roster& roster) {
 /// voter are left to an administrator, because the cluster may now depend on it.
 void RosterSync::repeat_revocations(const Roster& recovered) {
   const PublicKey own_key = auth::bytes_of(mesh_.options().own.public_half);
-  const Roster before = roster_before_epoch(local_, mesh_.roster(), recovered.version.epoch);
-  for (const MemberRecord& old : before.members) {
+  for (const MemberRecord& old :
+       members_before_epoch(local_, mesh_.roster(), recovered.version.epoch)) {
     const MemberRecord* again = recovered.find(old.key);
     if (!old.revoked_at || again == nullptr || again->revoked_at || again->added_at != old.added_at)
       continue;
@@ -150,7 +157,7 @@ void RosterSync::enforce() {
 void RosterSync::tick() {
   if (!is_saved_) save();
   if (replicated_.known_state() != nullptr && replicated_.consensus().led_since()) {
-    // They stay in the list until the cluster has decided. Applying one twice changes nothing.
+    // A revocation is proposed until it is accepted or refused. A duplicate changes nothing.
     const std::vector<command::ChangeRoster> revocations = lost_revocations_;
     for (const command::ChangeRoster& revocation : revocations) {
       const auto decided = [this, request = revocation.request](const Result<Applied>& applied) {
