@@ -234,6 +234,8 @@ def unreported_results(login, node, holder):
         eventually(lambda: walk(holder.state, "copies/*"), 30, "that the home peer adopts the file")
         yield
         ok(login, "wait", job)
+        # The worker starts a job only after it has renewed its lease. Until then, a signal makes it exit with 1.
+        ok(login, "run", "--on", name, "--", "true")
         worker.stop()
     assert [ok(login, "logs", job)] == fetched(login, job) == ["kept"]
 
