@@ -12,7 +12,6 @@ from capabilities import needs
 from conftest import as_nobody, eventually
 from machines import machines
 from namespaces import needs_namespaces
-from processes import alive
 from services import (Port, control, forward, lab, read_all, read_until, receive, send, serve, server, service,
                       socket_in, wait_for)
 from test_habits import said
@@ -160,9 +159,9 @@ def test_a_server_that_starts_during_the_search_for_it_is_not_taken_for_another_
     control(laptop, "v1.closed").touch()
     said(laptop, "submit", *server(laptop, port=6006))
     eventually(lambda: "started v1" in said(laptop, "logs", "1"))
-    [keeper] = (process.pid for process in alive() if process.name == "gpl-keeper")
+    [keeper] = laptop.lab1.bash("pgrep --ns $$ --nslist net -f ^gpl-keeper").stdout.split()
     # The keeper's query for the machine's listeners waits until strace is terminated.
-    with subprocess.Popen(["strace", "-e", "trace=socket", "-e", "inject=socket:delay_enter=600s", "-p", str(keeper)],
+    with subprocess.Popen(["strace", "-e", "trace=socket", "-e", "inject=socket:delay_enter=600s", "-p", keeper],
                           stderr=subprocess.PIPE) as tracer:
         try:
             assert b"attached" in tracer.stderr.readline()
