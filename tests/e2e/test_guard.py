@@ -242,7 +242,8 @@ def test_a_child_of_the_caller_is_none_of_gpls(run):
 def test_a_shell_pipeline_of_killed_jobs_leaves_nothing(run):
     job = subprocess.Popen(["bash", "-c", "gpl run -- yes | gpl run --stdin -- cat >/dev/null"],
                            cwd=run.work, env=run.env, start_new_session=True)
-    eventually(lambda: len([p for p in alive(job.pid) if p.name == "gpl-guard"]) == 2, 30, "guards")
+    # A guard starts before its run is recorded, and the directory of an unrecorded run is kept for a minute.
+    eventually(lambda: {"yes", "cat"} <= {p.name for p in alive(job.pid)}, 30, "the start of both commands")
     os.killpg(job.pid, signal.SIGKILL)
     job.wait()
     eventually(lambda: not alive(), 30, "the end of both jobs")
