@@ -11,6 +11,7 @@ import pytest
 from capabilities import needs
 from cluster import Cluster, Node, numbered, numbers, own_words
 from conftest import eventually, worker_cpus
+from faults import faulty
 from gates import Gate
 from processes import alive
 
@@ -347,17 +348,21 @@ def test_a_founder_whose_report_was_under_way_when_it_met_the_new_epoch_reports_
 def test_a_leader_with_a_slow_disk_knows_a_job_that_a_follower_acknowledged(run, gpl):
     with Cluster(gpl, run.base, 3) as cluster:
         leader, follower = cluster.leader(), cluster.followers()[0]
-        slow_disk = subprocess.Popen(["strace", "-f", "-o", os.devnull, "-e", "trace=fdatasync", "-e",
-                                      "inject=fdatasync:delay_enter=700ms", "-p", str(leader.process.pid)],
-                                     stderr=subprocess.PIPE)
-        try:
-            assert b"attached" in slow_disk.stderr.readline()
+        with faulty(leader.process, "fdatasync", "delay_enter=700ms"):
             job = follower.submit("--", "true")
             assert leader.submit("--after", job, "--", "true") == job + 1
             assert leader.job(follower.submit("--", "true"))["job"] == job + 2
-        finally:
-            slow_disk.terminate()
-            slow_disk.communicate()
+
+
+@needs("ptrace_attach")
+def test_status_shows_a_job_as_ended_once_its_run_has_exited(run, gpl):
+    with Cluster(gpl, run.base, 1) as cluster:
+        [node] = cluster.nodes
+        with faulty(node.process, "fdatasync", "delay_enter=1s"):
+            assert node("run", "--", "false").returncode == 1
+            status = node.status()
+        assert status["active"] == []
+        assert [(job["job"], job["failed"]) for job in status["ended"]] == [(1, 1)]
 
 
 @needs("tmpfs")

@@ -145,12 +145,18 @@ ListingContext listing_context(const StatusContext& context, bool details) {
   return listing;
 }
 
-/// Who was told of its end is told the same of its state.
-void tell_foreseen(const StatusContext& context, const ClusterState& state, const JobRecord& job,
-                   wire::JobSummary& summary) {
-  const std::vector<Fence> attempts = context.attempts.of(job.id, 1);
-  if (attempts.empty()) return;
-  const auto outcome = foreseen_end(state, job, context.attempts.find(attempts.back()));
+std::optional<Outcome> outcome_ahead_of_log(const StatusContext& context, const ClusterState& state,
+                                            JobId id) {
+  const JobRecord* job = state.find_job(id);
+  const std::vector<Fence> attempts = context.attempts.of(id, 1);
+  if (job == nullptr || attempts.empty()) return std::nullopt;
+  return foreseen_end(state, *job, context.attempts.find(attempts.back()));
+}
+
+/// Reports the outcome that `gpl run` may already have received.
+void apply_foreseen_end(const StatusContext& context, const ClusterState& state,
+                        wire::JobSummary& summary) {
+  const auto outcome = outcome_ahead_of_log(context, state, summary.id);
   if (!outcome) return;
   set_state(summary, JobState::ended);
   summary.status->reason = JobReason::none;
@@ -158,6 +164,18 @@ void tell_foreseen(const StatusContext& context, const ClusterState& state, cons
   summary.ended_at = posix::wall_clock();
   summary.running = 0;
   (*outcome == Outcome{Exited{0}} ? summary.succeeded : summary.failed) = 1;
+}
+
+void move_foreseen_to_ended(const StatusContext& context, const ClusterState& state,
+                            wire::ClusterStatus& status) {
+  for (wire::JobSummary& job : status.active) {
+    apply_foreseen_end(context, state, job);
+    if (job.outcome) status.ended.insert(status.ended.begin(), job);
+  }
+  std::erase_if(status.active, [](const wire::JobSummary& job) { return job.outcome.has_value(); });
+  if (status.ended.size() <= most_ended_listed) return;
+  status.more_ended += status.ended.size() - most_ended_listed;
+  status.ended.resize(most_ended_listed);
 }
 
 /// The other peers that know more about a job than the state does. Only those with its files
@@ -294,7 +312,7 @@ class ListAnswer : public NotesAnswer {
       // Given a description without its newer options, the client would rerun a different job.
       if (listing.whole != nullptr && !is_usable_at(*listing.whole, session().level()))
         list.jobs.back().description.reset();
-      tell_foreseen(context(), state, *job, list.jobs.back());
+      apply_foreseen_end(context(), state, list.jobs.back());
       wire::JobSummary& summary = list.jobs.back();
       summary.is_own = session().owns(*job);
       summary.is_call = job->description->spec.calls.has_value();
@@ -363,7 +381,19 @@ class ClusterAnswer : public NotesAnswer {
   void begin() override {
     const ClusterState* state = session().state_for(question());
     if (state == nullptr) return;
-    gather_notes(jobs_with_results_in_status(*state), false, [this] { respond(); });
+    const std::vector<JobId> jobs = jobs_with_results_in_status(*state);
+    // `gpl run` may exit before the log has its job's end. Waiting for it keeps the jobs consistent
+    // with the peers' reserved resources.
+    if (polls_ == 0) ending_ = jobs;
+    std::erase_if(ending_,
+                  [&](JobId job) { return !outcome_ahead_of_log(context(), *state, job); });
+    const Consensus& consensus = context().replicated.consensus();
+    if (!ending_.empty() && consensus.led_since() && !consensus.failure() &&
+        ++polls_ <= most_looks) {
+      again_ = context().local.loop.after(look_again_after, [this] { begin(); });
+      return;
+    }
+    gather_notes(jobs, false, [this] { respond(); });
   }
 
  private:
@@ -378,6 +408,7 @@ class ClusterAnswer : public NotesAnswer {
     if (!may_be_incomplete && session().complete_state_for(question()) == nullptr) return;
     wire::ClusterStatus status =
         cluster_status(*state, listing_with_notes(false), posix::wall_clock());
+    move_foreseen_to_ended(context(), *state, status);
     status.cluster = short_name(context().local.identity.cluster);
     if (consensus.leader != PeerId{}) status.leader = context().names.of(consensus.leader);
     status.voters = static_cast<std::uint32_t>(consensus.voters.size());
@@ -406,6 +437,10 @@ class ClusterAnswer : public NotesAnswer {
     }
     answer(std::move(status));
   }
+
+  std::vector<JobId> ending_;
+  int polls_ = 0;
+  posix::Timer again_;
 };
 
 }  // namespace
