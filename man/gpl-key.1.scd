@@ -91,7 +91,7 @@ permissions of a Unix socket, and ownership by user ID.
 
 *1*
 	There is no key, the existing key was not replaced, the input is not a key, the key is
-	retired, or the rotation was refused.
+	retired, or the rotation was refused or could not be saved.
 
 *2*
 	Usage error.

@@ -50,7 +50,7 @@ The command refuses to revoke a machine if no majority of the voters would remai
 	Success.
 
 *1*
-	The request was refused.
+	The request was refused, or the peer could not save the revocation to its disk.
 
 *2*
 	Usage error.

@@ -5,7 +5,9 @@ import hashlib
 
 import pytest
 import services
+from capabilities import needs
 from conftest import eventually
+from faults import faulty
 from gates import Gate
 from machines import cluster, machines
 from members import admit, history, listed, ok, refused
@@ -126,6 +128,38 @@ def test_revoking_a_person_closes_their_forwards_and_holds_on_every_peer_after_a
             assert "was revoked" in refused(laptop, "status", "--peers", peer.host.v4, code=125)
         admit(one, laptop, "bob")
         ok(laptop, "cancel", str(job))
+
+
+@needs("ptrace_attach")
+def test_a_confirmed_revocation_holds_after_a_crash_and_a_restart_without_a_leader(gpl):
+    with lab(gpl, 3, "laptop") as (one, two, three, laptop):
+        admit(one, laptop, "bob")
+        eventually(lambda: all(part_of(one, peer.name) in ("leader", "voter") for peer in (one, two, three)))
+        with faulty(one.worker, "/^rename", "delay_enter=1s"):
+            ok(one, "revoke", "bob")
+            for peer in (one, two, three):
+                peer.worker.kill()
+        for peer in (one, two, three):
+            peer.worker.wait()
+        eventually(one.work_on(wait=False).serves)
+        assert "was revoked" in refused(laptop, "status", "--peers", one.host.v4, code=125)
+
+
+@needs("ptrace_attach")
+def test_a_revocation_that_cannot_be_saved_is_reported_and_is_saved_later(gpl):
+    with lab(gpl, 1, "laptop") as (one, laptop):
+        admit(one, laptop, "bob")
+        roster = eventually(lambda: next((path for path in one.state.glob("gpl/*/peer/roster")
+                                          if b"laptop" in path.read_bytes()), None))
+        with faulty(one.worker, "/^rename", "error=EIO"):
+            assert "in effect, but lab1 could not save it" in refused(one, "revoke", "bob")
+            assert "was revoked" in refused(laptop, "status", code=125)
+            before = roster.read_bytes()
+        eventually(lambda: roster.read_bytes() != before, what="that lab1 saves the revocation")
+        ok(one, "revoke", "bob")
+        with faulty(one.worker, "/^rename", "error=EIO"):
+            assert "could not save it" in refused(one, "key", "rotate")
+        ok(one, "key", "rotate")
 
 
 def test_workers_run_every_kind_of_job_but_neither_vote_nor_control_the_cluster(gpl):

@@ -21,6 +21,7 @@
 #include "peer/cluster/log_keys.h"
 #include "peer/cluster/peer_names.h"
 #include "peer/cluster/replicated_state.h"
+#include "peer/cluster/roster_sync.h"
 #include "peer/execution/checkpoints.h"
 #include "peer/execution/ended_attempts.h"
 #include "peer/execution/gpus/live_cards.h"
@@ -253,6 +254,7 @@ struct RosterContext {
   PeerNames& names;
   Mesh& mesh;
   ReplicatedState& replicated;
+  RosterSync& roster_sync;
   const MembersContext& members;
 };
 

@@ -60,6 +60,7 @@ class Cluster {
   /// For a FarSessions with connections of its own.
   const FarSessions::Connect& connector() const { return connect_; }
   ReplicatedState& replicated() { return replicated_; }
+  RosterSync& roster_sync() { return *roster_sync_; }
   LogKeys& log_keys() { return *log_keys_; }
   /// See ReplicatedState::consensus.
   Consensus& consensus() { return replicated_.consensus(); }

@@ -135,7 +135,21 @@ void RosterSync::save() {
         if (!std::exchange(has_save_failed_, !saved.ok()) && !saved.ok())
           local_.note("cannot save the list of members (will retry): " + saved.error().message);
         if (saved.ok() && !is_saved_) save();
+        notify_waiters(version, saved);
       });
+}
+
+void RosterSync::when_saved(Saved done) {
+  if (is_saved_ || local_.is_ephemeral) return done(success());
+  waiters_.emplace_back(mesh_.roster().version, std::move(done));
+}
+
+void RosterSync::notify_waiters(RosterVersion version, const Status& saved) {
+  while (!waiters_.empty() && waiters_.front().first <= version) {
+    const Saved done = std::move(waiters_.front().second);
+    waiters_.erase(waiters_.begin());
+    done(saved);
+  }
 }
 
 Status RosterSync::check_own_access() const {
@@ -167,6 +181,8 @@ void RosterSync::tick() {
       };
       replicated_.propose(revocation, ticket_.guard(decided));
     }
+  } else if (!lost_revocations_.empty()) {
+    notify_waiters(mesh_.roster().version, Error{Code::busy, "the cluster has no leader"});
   }
   // The leader may be a machine that joined while this one was away.
   if (replicated_.is_open() && !replicated_.consensus().led_since())

@@ -29,7 +29,21 @@ PublicKey requester_key(const RosterContext& context, const ClientSession& sessi
   return is_member ? remote->key : "";
 }
 
-/// The default response is the list of members.
+bool ends_access(const RosterChange& change) {
+  const auto* enrol = std::get_if<roster_change::Enrol>(&change);
+  return std::holds_alternative<roster_change::Revoke>(change) ||
+         (enrol != nullptr && enrol->retires_key);
+}
+
+/// Whether a revocation is about to close the session, so that its response cannot wait.
+bool is_closing(const RosterContext& context, const ClientSession& session) {
+  const MemberRecord* requester = context.mesh.roster().find(requester_key(context, session));
+  return (requester != nullptr && requester->revoked_at) ||
+         !context.roster_sync.check_own_access().ok();
+}
+
+/// The default response is the list of members. A change that ends someone's access is confirmed
+/// once it is in the roster file, because a peer that restarts without a leader has only that file.
 void change_roster(const RosterContext& context, ClientSession& session,
                    const OpenQuestion& question, const RequestId& request, RosterChange change,
                    const RosterResponse& respond = nullptr) {
@@ -40,18 +54,33 @@ void change_roster(const RosterContext& context, ClientSession& session,
     return level.error().code == Code::busy
                ? session.answer(question, wire::Again{level.error().message})
                : session.refuse(question, level.error());
-  context.replicated.propose(
-      command::ChangeRoster{request, name_in_audit_trail(context.local, session),
-                            requester_key(context, session), std::move(change),
-                            posix::wall_clock()},
-      session.guarded([&context, &session, question, respond](const Result<Applied>& applied) {
-        if (!applied.ok()) return session.refuse(question, applied.error());
-        if (applied.value().refused) return session.refuse(question, *applied.value().refused);
+  const RosterSync::Saved confirm =
+      session.guarded([&context, &session, question, respond](const Status& saved) {
+        if (!saved.ok())
+          return session.refuse(
+              question,
+              {Code::io, "the change is in effect, but " +
+                             context.names.of(context.local.identity.peer) +
+                             " could not save it: " + saved.error().message +
+                             ". After a restart, that peer may admit former members until the "
+                             "cluster has a leader. Fix the cause, then repeat this command"});
         if (const ClusterState* state = session.state_for(question))
           session.answer(question,
                          respond ? respond(session, *state)
                                  : wire::Answer(list_members(context.members, session, *state)));
-      }));
+      });
+  const bool must_be_saved = ends_access(change);
+  context.replicated.propose(
+      command::ChangeRoster{request, name_in_audit_trail(context.local, session),
+                            requester_key(context, session), std::move(change),
+                            posix::wall_clock()},
+      session.guarded(
+          [&context, &session, question, confirm, must_be_saved](const Result<Applied>& applied) {
+            if (!applied.ok()) return session.refuse(question, applied.error());
+            if (applied.value().refused) return session.refuse(question, *applied.value().refused);
+            if (!must_be_saved || is_closing(context, session)) return confirm(success());
+            context.roster_sync.when_saved(confirm);
+          }));
 }
 
 /// Refuses the request and returns nothing unless they are a majority.
