@@ -255,7 +255,10 @@ def test_a_call_that_waits_for_a_future_keeps_its_files_and_can_be_refused_or_ca
 
 def test_a_large_result_moves_between_workers_without_visiting_the_caller(gpl):
     with machines(gpl, 3, names=["laptop", "one", "two"]) as (home, one, two):
-        cluster(home, one, two, join=f"--join={home.host.v4}")
+        # The caller runs no peer, because a peer may get a second copy of the value while `look` is queued.
+        cluster(one, two, join=f"--join={one.host.v4}")
+        home.take_key(one)
+        home.env["GPL_PEERS"] = one.host.v4
         notebook(with_package(home), """
             import numpy
             class Batch:
