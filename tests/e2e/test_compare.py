@@ -7,7 +7,7 @@ import tempfile
 
 import pytest
 from cluster import Cluster
-from conftest import eventually, make_git
+from conftest import TIME_SCALE, eventually, make_git
 from fake_gpus import add_gpu_node
 from gates import Gate
 from machines import cluster, machines
@@ -305,7 +305,8 @@ class TestInOneCluster:
         node("cancel", job, check=True)
 
     def test_the_web_api_has_the_same_table_and_samples_long_curves(self, node):
-        job = with_files(node, ["step,loss\n" + "".join(f"{i},{i}\n" for i in range(count)) for count in (99_000, 3)])
+        rows = 99_000 // TIME_SCALE  # The web API's time limit is the same with sanitizers.
+        job = with_files(node, ["step,loss\n" + "".join(f"{i},{i}\n" for i in range(count)) for count in (rows, 3)])
         with Web(node.place) as web:
             table = web.api("compare", jobs=job, metrics="m", sort="loss")
             long, short = web.api("compare/curves", jobs=job, metrics="m")["runs"]
@@ -314,7 +315,7 @@ class TestInOneCluster:
         assert [["job", *table["columns"]], *([row["id"], *row["cells"]] for row in table["rows"])] == [
             line.split(maxsplit=3) for line in printed]
         steps = [dict(record)["step"] for record in long["records"]]
-        assert (len(steps), steps[-1], len(short["records"])) == (200, 98_999, 3) and steps == sorted(steps)
+        assert (len(steps), steps[-1], len(short["records"])) == (200, rows - 1, 3) and steps == sorted(steps)
 
     @pytest.mark.parametrize("role", ["user", "observer"])
     def test_another_member_cannot_compare_a_job(self, lab, node, role):

@@ -74,6 +74,7 @@ def is_golden(name, code, stderr):
     """gpl's own lines. Which of the others is which node is by chance."""
     said = "".join(line for line in stderr.splitlines(True) if line.startswith("gpl: "))
     said = re.sub(r", \S+ plm:rsh: Warning: setpgid.*?\(13\)", "", said)  # Open MPI prints this under load.
+    said = said.replace("gpl: waiting for the cluster to accept the job\n", "")  # Only a slow submission prints this.
     said = re.sub(r"port \d+", "port N", re.sub("lab[23]", "labN", said)) + f"exit {code}\n"
     path = CASES / "gangs" / f"{name}.txt"
     if os.environ.get("GPL_TEST_WRITE_GOLDEN"):

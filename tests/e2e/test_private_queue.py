@@ -11,7 +11,7 @@ import subprocess
 import time
 
 import pytest
-from conftest import IS_PORTABLE, eventually
+from conftest import IS_PORTABLE, TIME_SCALE, eventually
 from empty_servers import provide
 from fake_gpus import FakeGpus
 from machines import machines
@@ -19,6 +19,8 @@ from machines import machines
 pytestmark = pytest.mark.keeps_files
 STARTED = "gpl: started a private queue on this machine. It exits when idle, and keeps its jobs\n"
 PRIVATE = ("--peers", "private://")
+# A new peer must outlast the time that its first client needs to connect.
+SHORT_IDLE_TIME = f'queue_idle_time = "{50 * TIME_SCALE}ms"\n'
 
 
 def ok(place, *words, **options):
@@ -82,18 +84,18 @@ def test_twenty_first_submissions_start_one_peer(run):
 
 
 def test_no_submission_is_lost_while_the_peer_exits(run):
-    run.write_config('queue_idle_time = "50ms"\n')
+    run.write_config(SHORT_IDLE_TIME)
     jobs = []
     for number in range(12):
         jobs.append(ok(run, "submit", "--", "echo", str(number)))
         ok(run, "wait", jobs[-1])
-        time.sleep(0.04 + 0.007 * number)  # This sweeps the moment of the exit.
+        time.sleep((0.04 + 0.007 * number) * TIME_SCALE)  # This sweeps the moment of the exit.
     eventually(lambda: has_exited(run))
     assert [ok(run, "logs", job) for job in jobs] == [str(number) for number in range(12)]
 
 
 def test_the_peer_stays_for_a_job_and_a_client_replaces_a_killed_one(run):
-    run.write_config('queue_idle_time = "50ms"\n')
+    run.write_config(SHORT_IDLE_TIME)
     gate = run.base / "gate"
     client = run.start("run", "--retries", "1", "--", "sh", "-c",
                        f"echo began; until [ -e {gate} ]; do sleep 0.05; done; echo ended")
