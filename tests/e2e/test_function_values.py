@@ -254,11 +254,12 @@ def test_a_call_that_waits_for_a_future_keeps_its_files_and_can_be_refused_or_ca
 
 
 def test_a_large_result_moves_between_workers_without_visiting_the_caller(gpl):
-    with machines(gpl, 3, names=["laptop", "one", "two"]) as (home, one, two):
-        # The caller runs no peer, because a peer may get a second copy of the value while `look` is queued.
-        cluster(one, two, join=f"--join={one.host.v4}")
-        home.take_key(one)
-        home.env["GPL_PEERS"] = one.host.v4
+    with machines(gpl, 4, names=["laptop", "hub", "one", "two"]) as (home, hub, one, two):
+        # The peer that received the job may get a second copy of the value while `look` is queued. It is therefore
+        # neither the caller nor one of the two workers.
+        cluster(hub, one, two, join=f"--join={hub.host.v4}")
+        home.take_key(hub)
+        home.env["GPL_PEERS"] = hub.host.v4
         notebook(with_package(home), """
             import numpy
             class Batch:
