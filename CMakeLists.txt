@@ -1,7 +1,9 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
+include(cmake/compiler.cmake)
 project(gpl VERSION 0.4.0 LANGUAGES CXX DESCRIPTION "A workload-agnostic GPU layer in one binary")
 
 include(GNUInstallDirs)
+include(cmake/runtime_libraries.cmake)
 include(cmake/toolchain.cmake)
 include(cmake/build_time.cmake)
 include(cmake/hardening.cmake)

@@ -1,8 +1,4 @@
-# Checks the compiler and finds the libraries. One error names everything that is missing.
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 12.2)
-  message(FATAL_ERROR "gpl needs g++ 12.2 or newer, and ${CMAKE_CXX_COMPILER} is ${CMAKE_CXX_COMPILER_VERSION}. "
-                      "Install a newer one and name it in the environment variable CXX.")
-endif()
+# Finds the libraries. One error names everything that is missing.
 
 # The compilers for macOS search neither Homebrew's prefix nor the libraries that scripts/build prepares.
 if(APPLE)

@@ -1,6 +1,6 @@
 # A script for `cmake -P`. Writes OUTPUT, which implements src/web/assets.h with the files ASSETS and CHART_JS.
 # The files are embedded unchanged, including their license notices.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 set(arrays "")
 set(rows "")
 foreach(path IN LISTS ASSETS CHART_JS)

@@ -1,4 +1,4 @@
-# Turns memory errors into crashes. Debian's g++ enables none of this by default.
+# Turns memory errors into crashes. g++ enables none of this by default.
 option(GPL_HARDEN "Compile with run-time checks" ON)
 if(NOT GPL_HARDEN)
   return()

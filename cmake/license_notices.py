@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 
 SHARE = Path("/usr/share")
-# The static binary also contains the C and C++ runtimes. Their cross-compiled packages have the same notices.
+# The static binary also contains the C and C++ runtimes. Newer and cross-compiled builds have the same licenses.
 RUNTIME_PACKAGES = ("libc6", "libstdc++6")
 
 

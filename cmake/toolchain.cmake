@@ -1,7 +1,9 @@
 # Language level, warnings and sections: the same for every target.
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+# The project has no modules, and scanning for them turns off unity builds.
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 # Assertions stay on in release: a programmer's error must not go on as wrong state.
@@ -33,14 +35,11 @@ if(GPL_WERROR AND (APPLE OR CMAKE_CXX_COMPILER_ID STREQUAL "GNU"))
   add_compile_options(-Werror)
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  # -Wrestrict: g++ 12 gives it for correct string concatenation (GCC bug 105651).
-  # -Wmaybe-uninitialized: g++ 12 gives it at -O2 for the inactive members of a variant that is
-  # moved. What is truly uninitialized, clang-tidy and the sanitizers find.
-  add_compile_options(-Wduplicated-cond -Wlogical-op -Wuseless-cast -Wno-restrict -Wno-maybe-uninitialized)
+  add_compile_options(-Wduplicated-cond -Wlogical-op -Wuseless-cast)
   # -Wsubobject-linkage: what a source includes is no header here, but another source.
   add_compile_options(-Wno-subobject-linkage)
   # For size it would copy every short string by `rep movsb`, which is slow to start.
-  if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64" AND CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_UNITY_BUILD)
-    add_compile_options(-mstringop-strategy=libcall)  # not for the linter's build: clang has no such option
+  if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64" AND CMAKE_BUILD_TYPE STREQUAL "Release")
+    add_compile_options(-mstringop-strategy=libcall)
   endif()
 endif()

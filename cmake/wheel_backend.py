@@ -12,7 +12,6 @@ import io
 import os
 import platform
 import re
-import shlex
 import shutil
 import stat
 import subprocess
@@ -27,9 +26,9 @@ import license_notices
 
 ROOT = Path(__file__).resolve().parents[1]
 NAME = "gpulayer"
-# Everything that the CMake project reads.
-SDIST_PATHS = ("CMakeLists.txt", "LICENSE", "README.md", "pyproject.toml", "cmake", "cmd", "include", "man", "share",
-               "src", "tests")
+# Everything that the build reads.
+SDIST_PATHS = ("CMakeLists.txt", "LICENSE", "README.md", "pyproject.toml", "cmake", "cmd", "include", "man",
+               "scripts/conda_environment.sh", "scripts/toolchain", "share", "src", "tests")
 COMPILER_MEMORY_BYTES = 2 << 30
 ELF_MACHINES = {62: "x86_64", 183: "aarch64"}
 MACH_O_ARM64 = bytes.fromhex("cffaedfe0c000001")  # MH_MAGIC_64 and CPU_TYPE_ARM64
@@ -92,17 +91,19 @@ def _dist_info(version: str, platforms: list[str], notices: bytes) -> dict[str, 
             f"{directory}/WHEEL": f"Wheel-Version: 1.0\nGenerator: gpl\nRoot-Is-Purelib: false\n{tags}".encode()}
 
 
-def _check_tools() -> None:
-    """Exits if a build tool is missing. CMake checks the versions and the libraries."""
+def _prepare_tools() -> None:
+    """Puts the compiler and CMake on PATH, or exits if a build tool is missing. CMake checks the libraries."""
     if sys.platform != "linux":
         sys.exit("error: pip builds gpl only on Linux. On macOS, run scripts/build or install the wheel")
-    compilers = shlex.split(os.environ.get("CXX", ""))[:1] or ["g++", "c++", "clang++"]
-    tools = {"g++": compilers, "cmake": ["cmake"], "ninja-build": ["ninja", "make"]}
-    missing = {package: names[0] for package, names in tools.items() if not any(map(shutil.which, names))}
-    if missing:
-        libraries = license_notices.library_packages()
-        sys.exit(f"error: cannot build gpl without {', '.join(missing.values())}. On Debian and Ubuntu, this command "
-                 f"also installs the libraries:\n  sudo apt-get install {' '.join([*missing, *libraries])}")
+    if not (shutil.which("ninja") or shutil.which("make")):
+        packages = " ".join(["libc6-dev", "binutils", "ninja-build", *license_notices.library_packages()])
+        sys.exit("error: cannot build gpl without ninja. On Debian and Ubuntu, this command also installs the "
+                 f"libraries:\n  sudo apt-get install {packages}")
+    found = subprocess.run(["bash", ROOT / "scripts/toolchain"], env=_tool_environment(), stdout=subprocess.PIPE,
+                           text=True, check=False)
+    if found.returncode != 0:
+        sys.exit("error: cannot build gpl without GCC 16 and CMake 4.4: see above")
+    os.environ["PATH"] = found.stdout.rstrip("\n")
 
 
 def _parallel_jobs() -> int:
@@ -111,18 +112,22 @@ def _parallel_jobs() -> int:
     return max(1, min(len(os.sched_getaffinity(0)), memory_bytes // COMPILER_MEMORY_BYTES))
 
 
-def _cmake(*arguments: str) -> None:
+def _tool_environment() -> dict[str, str]:
     environment = {"CMAKE_BUILD_PARALLEL_LEVEL": str(_parallel_jobs()), **os.environ}
     # pip isolates the build through PYTHONPATH, which breaks a cmake or ninja that pip itself installed.
     environment.pop("PYTHONPATH", None)
     environment.pop("PYTHONNOUSERSITE", None)
-    if subprocess.run(["cmake", *arguments], env=environment, check=False).returncode != 0:
+    return environment
+
+
+def _cmake(*arguments: str) -> None:
+    if subprocess.run(["cmake", *arguments], env=_tool_environment(), check=False).returncode != 0:
         sys.exit("error: cannot build gpl: see the output of CMake above")
 
 
 def _compile() -> Path:
     """Builds the release binary and returns its path."""
-    _check_tools()
+    _prepare_tools()
     build = ROOT / "build-wheel"
     # The cache would remember another compiler or source directory. Object files stay valid.
     (build / "CMakeCache.txt").unlink(missing_ok=True)

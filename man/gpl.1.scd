@@ -812,7 +812,13 @@ test the following:
 _docs/installing.md_ has the commands. These settings affect a build:
 
 *CXX*
-	Selects the compiler.
+	Selects the compiler of a new build directory: GCC 16 or clang 22, or a newer one. The
+	default is the first of *g++* and *g++-16* that is new enough. On Linux, clang uses the
+	C++ library of that GCC. With conda-forge's GCC, the build uses the system's C library.
+
+*XDG_CACHE_HOME*
+	Downloaded tools are in its _gpl/toolchain_, and are never updated. Delete that directory
+	to get the newest ones. The default is _~/.cache_. GCC and CMake take 1.2 GB.
 
 *CMAKE_BUILD_PARALLEL_LEVEL*
 	Limits parallel compilers. pip's default is one per CPU and per 2 GiB of memory.
@@ -841,15 +847,16 @@ a report. The macOS build adds only the stack protector to the system's defaults
 
 ## Cross-building for ARM
 
-*scripts/build aarch64* installs the cross compiler and qemu-user, and downloads four
-arm64 libraries into build-aarch64. It adds no dpkg architecture and no binfmt handler.
+*scripts/build aarch64* installs qemu-user and conda-forge's newest cross compiler, which
+must be GCC 15 or newer. It downloads Debian's arm64 libraries, including glibc, into
+build-aarch64. It adds no dpkg architecture and no binfmt handler.
 *scripts/package* then writes a tarball, a Debian package and a wheel into build.
 
 ## Cross-building for macOS
 
 *scripts/build macos* writes build-macos/gpl, which loads only libSystem and has an ad hoc
-signature. It uses zig 0.15 from PATH, or installs it in _~/.cache/gpl/zig_ with
-micromamba. *scripts/test macos* builds with warnings as errors, and inspects the Mach-O
+signature. It uses zig 0.17 from PATH, or installs the package *ziglang* from PyPI into the
+cache. *scripts/test macos* builds with warnings as errors, and inspects the Mach-O
 header, the signature and the packages.
 
 The first build compiles libsodium, zstd, pugixml and http-parser from Debian's source

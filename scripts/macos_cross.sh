@@ -1,20 +1,6 @@
 # shellcheck shell=bash
 # Sourced by scripts/build: prepares the compiler and the libraries in build-macos for cmake/cross_macos.cmake.
 . scripts/packages.sh
-. tests/conda_environment.sh
-
-# find_zig: prints the path of zig 0.15. Installs it from conda-forge if it is not on PATH.
-find_zig() {
-  local prefix=${XDG_CACHE_HOME:-$HOME/.cache}/gpl/zig
-  if [[ $(zig version 2>/dev/null) = 0.15.* ]]; then
-    realpath -s "$(command -v zig)"
-  elif need_conda_environment "$prefix" zig zig=0.15; then
-    echo "$prefix/bin/zig"
-  else
-    echo "scripts/build: the preset macos needs zig 0.15 on PATH, or micromamba to install it" >&2
-    return 1
-  fi
-}
 
 # write_zig_wrappers ZIG: CMake needs one program for each tool, and zig has subcommands.
 write_zig_wrappers() {
@@ -56,7 +42,8 @@ build_macos_libraries() (
 prepare_macos_cross_build() {
   local zig inputs directory=$PWD/build-macos/libraries
   command -v apt-get >/dev/null || { echo "scripts/build: the preset macos needs Debian" >&2; return 1; }
-  zig=$(find_zig)
+  PATH=$(scripts/toolchain zig)
+  zig=$(realpath -s "$(command -v zig)")
   write_zig_wrappers "$zig"
   inputs=$("$zig" version
     dpkg-query -W "${header_library_packages[@]}" "${static_library_packages[@]}"

@@ -10,18 +10,16 @@ static_library_packages=(libsodium-dev libzstd-dev libpugixml-dev libhttp-parser
 # build_packages PRESET...: prints the packages that these presets of scripts/build need, one on each line.
 build_packages() {
   local preset
-  printf '%s\n' g++ cmake ninja-build "${header_library_packages[@]}" "${static_library_packages[@]}" \
+  # scripts/toolchain provides the compiler and CMake. Debian's older CMake serves the user's `cmake --install`.
+  printf '%s\n' libc6-dev binutils cmake ninja-build "${header_library_packages[@]}" "${static_library_packages[@]}" \
     libjs-chart.js scdoc ccache
   for preset in "$@"; do
     case $preset in unit | dev | debug | asan) printf '%s\n' doctest-dev librapidcheck-dev ;; esac
-    case $preset in asan | asan-gpl | tsan) printf '%s\n' clang-14 lld-14 llvm-14 libclang-rt-14-dev ;; esac
-    [ "$preset" != dev ] || echo lld
-    [ "$preset" != macos ] || echo dpkg-dev
-    if [ "$preset" = aarch64 ]; then
-      echo g++-aarch64-linux-gnu
-      # Installing qemu-user-static would register binfmt handlers for the whole machine. qemu-user does not.
-      command -v qemu-aarch64-static >/dev/null || echo qemu-user
-    fi
+    case $preset in asan | asan-gpl | tsan) printf '%s\n' clang-22 lld-22 llvm-22 libclang-rt-22-dev ;; esac
+    [ "$preset" != dev ] || echo lld-22
+    [ "$preset" != macos ] || printf '%s\n' dpkg-dev python3-pip
+    # Installing qemu-user-static would register binfmt handlers for the whole machine. qemu-user does not.
+    [ "$preset" != aarch64 ] || command -v qemu-aarch64-static >/dev/null || echo qemu-user
   done
 }
 

@@ -44,7 +44,7 @@ report_failure() {
   sed 's/^/  | /' "$2"
   {
     echo "FAILED: $1"
-    grep -aE -m 4 'ERROR|^E  |^FAILED|SUMMARY|error:|^check:|^lint:|^packages:' "$2" | cut -c 1-240
+    grep -aE -m 4 'ERROR|^E  |^FAILED|SUMMARY|error:|^check:|^lint:|^packages:|^toolchain:' "$2" | cut -c 1-240
   } >>"${logs:?}/summary"
 }
 

@@ -10,14 +10,14 @@
 # shellcheck disable=SC2034  # scripts/test reads these lists.
 e2e_packages=(python3-numpy python3-dissononce python3-venv python3-dev python3-pil python3-ipython python3-nbformat
   python3-cloudpickle python3-wheel strace lsof procps iproute2 nftables man-db bash-completion zsh fish e2fsprogs
-  xfsprogs tmux vim-tiny openssh-client python3-mypy zstd)
+  xfsprogs tmux vim-tiny openssh-client python3-mypy zstd gcc)
 # shellcheck disable=SC2034
 heavy_packages=(ffmpeg avahi-daemon avahi-utils dbus python3-torch openmpi-bin libopenmpi-dev mpich libmpich-dev
   python3-mpi4py openssh-server chromium chromium-driver python3-selenium fonts-liberation2 prometheus ntfs-3g)
 
 # layers DIRECTORY...: the patterns of their sources and public headers.
 layers() { printf 'src/%s/* ' "$@"; printf 'include/gpl/%s/* ' "$@"; }
-build_files='CMake* cmake/* scripts/build scripts/packages.sh'
+build_files='CMake* cmake/* scripts/build scripts/packages.sh scripts/toolchain scripts/conda_environment.sh'
 product="src/* include/* cmd/* $build_files"
 replication=$(layers core raft store peer/cluster)
 formats=$(layers core wire store migrate)
@@ -41,7 +41,7 @@ stage smoke ci 'A short test of each main feature on both back ends. The only st
 stage planted ci 'The simulator must find each planted bug' \
   builds=sim watches="$replication tests/sim/*" -- planted_bugs
 stage check ci 'scripts/check, scripts/site and the tests of the scripts' \
-  builds='release check' watches='*' -- script_tests
+  builds='release check' packages=g++-12 watches='*' -- script_tests
 
 stage asan sanitize 'The unit tests, the simulator and the tests of clusters with ASan and UBSan' \
   builds=asan packages=e2e watches="$cluster $(layers wire artifact posix auth)" -- sanitized_tests
@@ -113,9 +113,9 @@ stage old-kernel platforms 'The end-to-end tests with only the system calls of L
 stage portable platforms 'The end-to-end tests on the portable back end, except those in tests/linux_only.txt' \
   builds='release tools portable' packages='e2e heavy' watches="$(layers posix) tests/linux_only.txt" -- \
   e2e_tests EXCEPT tests/linux_only.txt GPL_BACK_END=portable GPL_BINARY="$PWD/build/portable/gpl"
-stage arm platforms 'Cross-builds for aarch64, and runs that under qemu-user. Needs root and Linux 6.7' \
+stage arm platforms 'Cross-builds for aarch64, and runs that under qemu-user. Needs root, micromamba and Linux 6.7' \
   watches="$(layers posix) $build_files scripts/package tests/arm/*" -- suite arm
-stage macos platforms 'Cross-builds the macOS packages, and inspects them. Needs zig or micromamba' \
+stage macos platforms 'Cross-builds the macOS packages, and inspects them' \
   watches="$(layers posix) $build_files scripts/package scripts/macos_cross.sh share/launchd/* tests/macos/*" -- \
   suite macos
 stage install platforms 'Installation of the packages' \

@@ -1,6 +1,6 @@
 # A separate project that compiles gpl's static libraries for Apple Silicon. SOURCES is a directory with their unpacked
 # Debian source packages. scripts/macos_cross.sh builds it.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(gpl_libraries LANGUAGES C CXX)
 set(CMAKE_C_FLAGS_RELEASE -O2)
 set(CMAKE_CXX_FLAGS_RELEASE -O2)

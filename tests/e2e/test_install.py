@@ -1,5 +1,6 @@
 """cmake --install: the binary, the man pages and the completions are where programs look for them."""
 import pathlib
+import os
 import re
 import shutil
 import subprocess
@@ -36,7 +37,9 @@ def prefix(tmp_path_factory):
     if shutil.which("cmake") is None or not (BUILD / "cmake_install.cmake").exists():
         pytest.skip("there is no build folder to install from")
     folder = tmp_path_factory.mktemp("prefix")
-    subprocess.run(["cmake", "--install", BUILD, "--prefix", folder], check=True, capture_output=True)
+    # As under sudo, this is the system's CMake, which may be older than the one of the build.
+    subprocess.run(["cmake", "--install", BUILD, "--prefix", folder], check=True, capture_output=True,
+                   env={"PATH": PATH})
     return folder
 
 
@@ -83,7 +86,8 @@ def test_a_plain_configuration_names_missing_libraries_and_has_no_werror(tmp_pat
         """With `search` ONLY, headers and libraries are searched below an empty root."""
         return subprocess.run(["cmake", "-G", "Ninja", "-S", ROOT, "-B", tmp_path, "-DCMAKE_FIND_ROOT_PATH=/none",
                                *(f"-DCMAKE_FIND_ROOT_PATH_MODE_{kind}={search}" for kind in ("INCLUDE", "LIBRARY"))],
-                              capture_output=True, text=True, env={"PATH": PATH})
+                              capture_output=True, text=True,
+                              env={name: os.environ.get(name, "") for name in ("PATH", "CXX")})
 
     done = configure("ONLY")
     assert done.returncode == 1

@@ -74,8 +74,11 @@ def test_pip_builds_the_source_distribution_without_an_index(packages, venv, tmp
     # In place of the compilation, `cmake --build DIRECTORY` copies the binary that is already built.
     cmake = tmp_path / "cmake"
     cmake.write_text(f'#!/bin/sh\n[ "$3" != -P ] || exec {shutil.which("cmake")} "$@"\n'
+                     '[ "$1" != --version ] || echo 4.4.0\n'
                      f'[ "$1" != --build ] || install -D {BUILD}/gpl "$2/gpl"\n')
     cmake.chmod(0o755)
+    (tmp_path / "g++").write_text("#!/bin/sh\necho 16.2.0\n")
+    (tmp_path / "g++").chmod(0o755)
     shell(f"pip -q wheel --no-index {tmp_path / done.stdout.strip()}", tmp_path, tmp_path, venv / "bin")
     assert (tmp_path / "work" / packages.wheel.name).read_bytes() == packages.wheel.read_bytes()
 
@@ -83,8 +86,23 @@ def test_pip_builds_the_source_distribution_without_an_index(packages, venv, tmp
 def test_a_build_without_tools_names_the_packages_to_install(tmp_path):
     done = call_backend(f"build_wheel({str(tmp_path)!r})", env={"PATH": str(tmp_path)})
     assert done.returncode == 1
-    assert "sudo apt-get install g++ cmake ninja-build libasio-dev " in done.stderr
+    assert "sudo apt-get install libc6-dev binutils ninja-build libasio-dev " in done.stderr
     assert "Traceback" not in done.stderr
+
+
+def test_a_build_without_a_compiler_names_the_versions_that_it_needs(tmp_path):
+    for name in "bash", "dirname", "ninja", "realpath", "uname":
+        (tmp_path / name).symlink_to(shutil.which(name))
+    done = call_backend(f"build_wheel({str(tmp_path)!r})", env={"PATH": str(tmp_path), "HOME": str(tmp_path)})
+    assert done.returncode == 1
+    assert "GCC 16, CMake 4.4" in done.stderr and "install micromamba" in done.stderr
+    assert "Traceback" not in done.stderr
+
+
+def test_the_binary_is_static_pie(packages):
+    headers = subprocess.check_output(["readelf", "--file-header", "--segments", "--dynamic", BUILD / "gpl"], text=True)
+    assert "DYN (Position-Independent" in headers
+    assert [word for word in ("INTERP", "NEEDED", "RPATH", "RUNPATH") if word in headers] == []
 
 
 def test_the_tarball_runs_a_job(packages, tmp_path):

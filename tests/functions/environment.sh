@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Sourced from the top directory. Installs the programs for tests/functions and tests/bench/functions.py, once.
-# shellcheck source=tests/conda_environment.sh
-. tests/conda_environment.sh
+# shellcheck source=scripts/conda_environment.sh
+. scripts/conda_environment.sh
 
 export GPL_FUNCTIONS_ENV=${GPL_FUNCTIONS_ENV:-${XDG_CACHE_HOME:-$HOME/.cache}/gpl/functions}
 need_conda_environment "$GPL_FUNCTIONS_ENV" dask \

@@ -8,9 +8,9 @@ import pytest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 # The build dependencies of docs/installing.md, then what pip and the systemd tests need.
-PACKAGES = ["g++", "cmake", "ninja-build", "libasio-dev", "libcli11-dev", "nlohmann-json3-dev", "libmsgpack-cxx-dev",
-            "libtomlplusplus-dev", "libxxhash-dev", "libpugixml-dev", "libsodium-dev", "libzstd-dev",
-            "libhttp-parser-dev", "libjs-chart.js",
+PACKAGES = ["libc6-dev", "binutils", "ninja-build", "libasio-dev", "libcli11-dev", "nlohmann-json3-dev",
+            "libmsgpack-cxx-dev", "libtomlplusplus-dev", "libxxhash-dev", "libpugixml-dev", "libsodium-dev",
+            "libzstd-dev", "libhttp-parser-dev", "libjs-chart.js",
             "git", "python3-venv", "systemd", "dbus"]
 
 

@@ -1,7 +1,9 @@
 """`pip install git+file://CHECKOUT` compiles gpl without a package index, and the result runs jobs."""
 import os
+import shutil
 import subprocess
 
+import pytest
 from conftest import ROOT
 
 # $1 is the repository. The current directory is empty, and outside of it.
@@ -25,9 +27,13 @@ def check(command, **options):
     assert (done.returncode, done.stdout) == (0, "HELLO\n3\n")
 
 
+@pytest.mark.skipif(not shutil.which("micromamba"), reason="needs micromamba")
 def test_pip_installs_from_the_git_url_on_debian_13(debian13, tmp_path):
     subprocess.run(["git", "clone", "--quiet", "--no-hardlinks", ROOT, tmp_path / "checkout"], check=True)
-    (tmp_path / "home").mkdir()
+    # The build has no network, so the compiler and CMake are installed in its home first.
+    (tmp_path / "micromamba").symlink_to(shutil.which("micromamba"))
+    subprocess.run([ROOT / "scripts/toolchain"], check=True, stdout=subprocess.DEVNULL, env={
+        **os.environ, "PATH": f"{tmp_path}:/usr/bin:/bin", "CXX": "", "XDG_CACHE_HOME": f"{tmp_path}/home/.cache"})
     enter = """set -e
         mount --bind "$1" "$1"
         mount --bind "$2" "$1/tmp"
@@ -39,4 +45,6 @@ def test_pip_installs_from_the_git_url_on_debian_13(debian13, tmp_path):
 
 
 def test_pip_installs_from_the_git_url(tmp_path):
-    check(["sh", "-c", SCRIPT, "sh", ROOT], cwd=tmp_path, env={**os.environ, "PATH": PATH})
+    # The script changes HOME, which hides the tools in the cache.
+    path = subprocess.check_output([ROOT / "scripts/toolchain"], text=True).rstrip("\n")
+    check(["sh", "-c", SCRIPT, "sh", ROOT], cwd=tmp_path, env={**os.environ, "PATH": path})

@@ -156,15 +156,16 @@ void lay_out(const PythonTree& tree, const json& files) {
 }
 
 void check_framework(const FrameworkBuild& build, const json& facts) {
-  CHECK(build.version == facts.at("version"));
+  CHECK(build.version == facts.at("version").get<std::string>());
   const std::string backend = facts.value("backend", "");
   if (backend == "cpu") CHECK(build.backends.empty());
   if (!backend.empty() && backend != "cpu") {
     CHECK(build.backends == std::vector{accelerator_kind(backend).value()});
   }
-  if (facts.contains("dist")) CHECK(build.dist == facts["dist"]);
+  if (facts.contains("dist")) CHECK(build.dist == facts["dist"].get<std::string>());
   if (facts.contains("dists")) CHECK(build.dists == facts["dists"].get<Names>());
-  if (facts.contains("backend_version")) CHECK(build.backend_version == facts["backend_version"]);
+  if (facts.contains("backend_version"))
+    CHECK(build.backend_version == facts["backend_version"].get<std::string>());
   if (facts.contains("warning")) {
     REQUIRE(build.warnings.size() == 1);
     CHECK(build.warnings[0].find(facts["warning"].get<std::string>()) != std::string::npos);

@@ -11,9 +11,10 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 @pytest.mark.skipif(not shutil.which("ccache"), reason="needs ccache")
 def test_a_changed_comment_does_not_reuse_the_precompiled_header(tmp_path):
-    (tmp_path / "CMakeLists.txt").write_text(f"""cmake_minimum_required(VERSION 3.20)
+    (tmp_path / "CMakeLists.txt").write_text(f"""cmake_minimum_required(VERSION 4.4)
+        include({ROOT}/cmake/compiler.cmake)
         project(example CXX)
-        set(CMAKE_POSITION_INDEPENDENT_CODE ON)
+        include({ROOT}/cmake/toolchain.cmake)
         include({ROOT}/cmake/build_time.cmake)
         gpl_precompile(headers)
         add_library(user STATIC user.cc)

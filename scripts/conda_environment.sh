@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Sourced by the test stages that run programs from conda-forge.
+# Sourced by scripts/toolchain, and by the test stages that run programs from conda-forge.
 
 # need_conda_environment DIRECTORY PROGRAM PACKAGE...: creates the environment, unless it already contains PROGRAM.
 need_conda_environment() {
