@@ -22,7 +22,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
-PROGRAM = "clang-tidy-14"
+PROGRAM = "clang-tidy-22"
 CONFIGURATION = ".clang-tidy"
 MAX_BATCH_FILES = 150
 MAX_CACHE_AGE_SECONDS = 30 * 24 * 3600
@@ -42,6 +42,7 @@ class Finding:
     """One diagnostic with its notes. `paths` holds the file of the diagnostic first, then the files of the notes."""
     text: str
     paths: tuple[str, ...]
+    line_numbers: tuple[int, ...] = ()  # one for each path
 
     def is_from(self, check_prefix: str) -> bool:
         return f" [{check_prefix}" in self.text.partition("\n")[0]
@@ -108,9 +109,9 @@ def split_evenly(paths: list[str]) -> list[list[str]]:
 
 
 class Linter:
-    """Lints C and C++ files. Findings in headers that are not in `scope` are ignored."""
+    """Lints C and C++ files. `scope` maps each file that is not exempt to its new lines."""
 
-    def __init__(self, database: Path, scope: set[str]) -> None:
+    def __init__(self, database: Path, scope: dict[str, list[range]]) -> None:
         self.commands = read_commands(database)
         self.scope = scope
         self.cache = Cache()
@@ -158,7 +159,7 @@ class Linter:
 
     def key(self, path: str) -> str:
         """Leaves out the file's headers, so that an edit of a header lints that header alone."""
-        parts = [*self.tool, repr((path, self.command(path).flags)).encode(), Path(path).read_bytes()]
+        parts = [*self.tool, repr((path, self.command(path).flags, self.scope[path])).encode(), Path(path).read_bytes()]
         return hashlib.sha256(b"".join(hashlib.sha256(part).digest() for part in parts)).hexdigest()
 
     def lint_batch(self, paths: list[str], keys: dict[str, str]) -> list[Finding]:
@@ -177,7 +178,7 @@ class Linter:
         confirmed: list[Finding] = []
         for path in paths:
             inputs = self.inputs(path)
-            if any(finding.paths[0] in inputs & self.scope for finding in confirmed) and path not in suspect_files:
+            if any(finding.paths[0] in inputs & self.scope.keys() for finding in confirmed) and path not in suspect_files:
                 continue  # It includes a header that has to change anyway.
             findings = self.run([path]) if suspects is None or inputs & suspect_files else []
             if not findings:
@@ -191,7 +192,7 @@ class Linter:
         with tempfile.NamedTemporaryFile(prefix="gpl-lint-", suffix=".cc") as batch:
             main_file = paths[0]
             # Sources are copied instead of included, because several checks look only at the main file.
-            line_origins: list[str] = []
+            line_origins: list[tuple[str, int]] = []
             if len(paths) > 1 or main_file.endswith(".h"):
                 main_file = batch.name
                 flags += [f"-iquote{directory}" for directory in sorted({os.path.dirname(path) for path in paths})]
@@ -199,7 +200,7 @@ class Linter:
                     text = f'#include "{os.path.abspath(path)}"'.encode() if path.endswith(".h") else \
                         Path(path).read_bytes()
                     batch.write(text + b"\n")
-                    line_origins += [path] * (text.count(b"\n") + 1)
+                    line_origins += [(path, index + 1) for index in range(text.count(b"\n") + 1)]
                 batch.flush()
             result = subprocess.run([PROGRAM, "--quiet", f"--config-file={CONFIGURATION}", main_file, "--", *flags],
                                     capture_output=True, text=True, errors="replace", check=False)
@@ -210,18 +211,29 @@ class Linter:
         return [finding for finding in findings if self.applies(finding)]
 
     def applies(self, finding: Finding) -> bool:
-        """A finding in an exempt header counts only if it is a compile error, or if new code leads to it."""
+        """A finding counts if it or one of its notes is on a new line, and a compile error counts anywhere.
+
+        In an exempt header, only the analyzer's findings count.
+        """
         if finding.is_from("clang-diagnostic-error"):
             return True
-        return not self.scope.isdisjoint(finding.paths if finding.is_from("clang-analyzer-") else finding.paths[:1])
+        if finding.paths[0] not in self.scope and not finding.is_from("clang-analyzer-"):
+            return False
+        return any(number in lines for path, number in zip(finding.paths, finding.line_numbers)
+                   for lines in self.scope.get(path, []))
 
 
-def parse_findings(output: str, batch_file: str, line_origins: list[str]) -> list[Finding]:
-    """Splits clang-tidy's output. `line_origins` names the file that each line of `batch_file` came from."""
-    def origin(match: re.Match[str]) -> str:
-        return line_origins[min(int(match[2]), len(line_origins)) - 1] if match[1] == batch_file else relative(match[1])
+def parse_findings(output: str, batch_file: str, line_origins: list[tuple[str, int]]) -> list[Finding]:
+    """Splits clang-tidy's output. `line_origins` has the file and line that each line of `batch_file` came from."""
+    def origin(match: re.Match[str]) -> tuple[str, int]:
+        number = int(match[2])
+        if match[1] == batch_file:
+            return line_origins[min(number, len(line_origins)) - 1]
+        return relative(match[1]), number
+
+    def finding(text: str) -> Finding:
+        paths, line_numbers = zip(*map(origin, DIAGNOSTIC.finditer(text)))
+        return Finding(text.replace(os.getcwd() + "/", ""), paths, line_numbers)
 
     starts = [match.start() for match in DIAGNOSTIC.finditer(output) if match[3] != "note"]
-    texts = (output[start:end] for start, end in zip(starts, [*starts[1:], len(output)]))
-    return [Finding(text.replace(os.getcwd() + "/", ""), tuple(map(origin, DIAGNOSTIC.finditer(text))))
-            for text in texts]
+    return [finding(output[start:end]) for start, end in zip(starts, [*starts[1:], len(output)])]

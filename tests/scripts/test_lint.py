@@ -1,4 +1,5 @@
 """scripts/lint with the real linters, in a small repository whose first commit is the base."""
+import functools
 import os
 import pathlib
 import shutil
@@ -7,10 +8,12 @@ import subprocess
 import pytest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-COPIED = ["scripts/check", "scripts/lint", "scripts/clang_tidy.py", ".clang-tidy", ".flake8", ".mypy.ini",
-          ".shellcheckrc", ".eslintrc.json", ".gitignore", "CMakePresets.json"]
-PROJECT = """cmake_minimum_required(VERSION 3.25)
+COPIED = ["scripts/check", "scripts/lint", "scripts/clang_tidy.py", "scripts/toolchain", "scripts/conda_environment.sh",
+          ".clang-format", ".clang-tidy", ".flake8", ".mypy.ini", ".shellcheckrc", "eslint.config.mjs", ".gitignore",
+          "CMakePresets.json"]
+PROJECT = """cmake_minimum_required(VERSION 4.4)
 project(sample CXX)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 file(GLOB_RECURSE sources src/*.cc tests/*.cc)
 add_library(sample ${sources})
@@ -32,10 +35,16 @@ def summary(cxx=0, cached=0, python=0, javascript=0):
             f"{javascript} JavaScript files\n")
 
 
+@functools.cache
+def path_with_tools():
+    """Each test has an empty cache, into which the tools would be installed again."""
+    return subprocess.check_output([ROOT / "scripts/toolchain", "gcc", "cmake", "web-linters"], text=True).rstrip("\n")
+
+
 class Repository:
     def __init__(self, path, cache):
         self.path = path
-        self.env = dict(os.environ, XDG_CACHE_HOME=str(cache), GIT_CONFIG_GLOBAL="/dev/null")
+        self.env = dict(os.environ, XDG_CACHE_HOME=str(cache), GIT_CONFIG_GLOBAL="/dev/null", PATH=path_with_tools())
 
     def write(self, name, text):
         (self.path / name).parent.mkdir(parents=True, exist_ok=True)
@@ -98,6 +107,7 @@ def test_a_finding_is_reported_however_many_commits_ago_it_was_added(repository,
 @pytest.mark.parametrize("text, findings", [
     ("export const untyped = (value) => value;\n", ["TS7006"]),
     ('document.body.innerHTML = "";\neval("");\n', ["no-restricted-properties", "no-eval"]),
+    ('debugger;\nsetTimeout("undeclared()", 1);\nundeclared();\n', ["no-debugger", "no-implied-eval", "TS2304"]),
 ])
 def test_a_finding_in_javascript_is_reported(repository, text, findings):
     repository.write("src/new.js", text)
@@ -110,6 +120,12 @@ def test_typed_javascript_is_accepted(repository):
     assert repository.lint() == (0, summary(javascript=1))
 
 
+def test_the_syntax_of_current_browsers_is_accepted(repository):
+    repository.write("src/new.js", "export class Last {\n  #values = [1];\n"
+                                   "  get = () => this.#values.toSorted().at(-1)?.toFixed() ?? null;\n}\n")
+    assert repository.lint() == (0, summary(javascript=1))
+
+
 def test_exempt_files_are_not_reported(repository):
     repository.write("src/new.cc", '#include "old.h"\n' + clean("half"))
     repository.write("tests/old_test.cc", faulty("changed"))
@@ -118,16 +134,49 @@ def test_exempt_files_are_not_reported(repository):
     assert repository.lint() == (0, summary(cxx=1, python=1))
 
 
-def test_a_released_file_is_linted_again_only_after_an_edit_of_its_own(repository):
-    source = '#include "new.h"\n' + faulty("half")
-    repository.write("src/new.h", clean("first"))
-    repository.write("src/new.cc", source)
+@pytest.mark.parametrize("name", ["src/new.cc", "src/new.h"])
+@pytest.mark.parametrize("others", [0, 1], ids=["alone", "in a batch"])
+def test_only_the_new_lines_of_a_released_file_are_linted(repository, name, others):
+    repository.write(name, faulty("released"))
     repository.commit()
-    repository.write("src/new.h", clean("second"))
-    assert repository.lint("base", "--since=HEAD") == (0, summary(cxx=1))
-    repository.write("src/new.cc", source + "// changed\n")
+    assert repository.lint("base", "--since=HEAD") == (0, summary())
+    if others:
+        repository.write("src/a.cc", clean("a") + clean("b"))
+    repository.write(name, clean("before") + faulty("released"))
+    assert repository.lint("base", "--since=HEAD") == (0, summary(cxx=1 + others))
+    repository.write(name, clean("before") + faulty("released") + faulty("after"))
     status, output = repository.lint("base", "--since=HEAD")
-    assert status == 1 and output.startswith("src/new.cc:2:")
+    assert status == 1 and output.startswith(f"{name}:3:") and output.count(CHECK) == 1
+
+
+def test_a_finding_on_an_old_line_counts_if_a_new_line_causes_it(repository):
+    source = "int read(int* value) {{\n{}  return *value;\n}}\n"
+    repository.write("src/new.cc", source.format(""))
+    repository.commit()
+    repository.write("src/new.cc", source.format("  value = nullptr;\n"))
+    status, output = repository.lint("base", "--since=HEAD")
+    assert status == 1 and output.startswith("src/new.cc:3:") and "NullDereference" in output
+
+
+def test_a_deletion_is_linted(repository):
+    source = "int read() {{\n  int* value = nullptr;\n{}  return *value;\n}}\n"
+    repository.write("src/new.cc", source.format("  if (!value) return 0;\n"))
+    repository.commit()
+    repository.write("src/new.cc", source.format(""))
+    status, output = repository.lint("base", "--since=HEAD")
+    assert status == 1 and "NullDereference" in output
+
+
+def test_only_new_lines_are_formatted(repository):
+    repository.write("src/a b.cc", "int  released;\n")
+    repository.commit()
+    repository.write("src/a b.cc", "int  released;\n\nint  edited;\n")
+    repository.write("tests/new_test.cc", "int  untracked;\n")
+    status, output = repository.lint("base", "--since=HEAD")
+    assert status == 1 and "src/a b.cc: the formatting" in output and "tests/new_test.cc: the formatting" in output
+    assert repository.lint("base", "--since=HEAD", "--format") == (0, "")
+    assert (repository.path / "src/a b.cc").read_text() == "int  released;\n\nint edited;\n"
+    assert repository.lint("base", "--since=HEAD") == (0, summary(cxx=2))
 
 
 def test_a_moved_file_is_exempt_until_more_than_its_includes_change(repository):
@@ -165,11 +214,11 @@ def test_files_that_do_not_compile_together_are_linted_alone(repository):
 
 
 def test_a_clash_of_two_names_does_not_split_the_rest_of_the_batch(repository, tmp_path):
-    wrapper, calls = tmp_path / "bin/clang-tidy-14", tmp_path / "calls"
+    wrapper, calls = tmp_path / "bin/clang-tidy-22", tmp_path / "calls"
     wrapper.parent.mkdir()
     wrapper.write_text(f'#!/bin/sh\necho "$1" >>{calls}\nexec {shutil.which(wrapper.name)} "$@"\n')
     wrapper.chmod(0o755)
-    repository.env["PATH"] = f"{wrapper.parent}:{os.environ['PATH']}"
+    repository.env["PATH"] = f"{wrapper.parent}:{repository.env['PATH']}"
     for number in range(10):
         repository.write(f"src/new{number}.cc", clean(f"name{number % 9}"))
     assert repository.lint() == (0, summary(cxx=10))
