@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cassert>
+#include <expected>
 #include <optional>
 #include <string>
 #include <utility>
@@ -26,27 +27,28 @@ struct Error {
   friend bool operator==(const Error&, const Error&) = default;
 };
 
-/// A value or an Error. `value()` requires `ok()`, `error()` requires `!ok()`.
+/// A std::expected that converts from an Error, and that callers must not ignore.
 template <class T>
-class [[nodiscard]] Result {
+class [[nodiscard]] Result : public std::expected<T, Error> {
  public:
-  Result(T value) : value_(std::move(value)) {}
-  Result(Error error) : error_(std::move(error)) {}
+  Result(T value) : std::expected<T, Error>(std::in_place, std::move(value)) {}
+  Result(Error error) : std::expected<T, Error>(std::unexpect, std::move(error)) {}
 
-  bool ok() const { return value_.has_value(); }
-  explicit operator bool() const { return ok(); }
+  bool ok() const { return this->has_value(); }
 
-  const T& value() const& { return assert(ok()), *value_; }
-  T& value() & { return assert(ok()), *value_; }
-  T&& value() && { return assert(ok()), *std::move(value_); }
-  T value_or(T fallback) && { return std::move(value_).value_or(std::move(fallback)); }
-  const Error& error() const& { return assert(!ok()), error_; }
-  Error&& error() && { return assert(!ok()), std::move(error_); }
-
- private:
-  // Not a std::variant: it takes the compiler several times as long.
-  std::optional<T> value_;
-  Error error_;
+  /// These require `ok()` and `!ok()`. A caller's mistake ends the process in every build.
+  template <class Self>
+  decltype(auto) value(this Self&& self) {
+    assert(self.ok());
+    return *std::forward<Self>(self);
+  }
+  template <class Self>
+  decltype(auto) error(this Self&& self) {
+    assert(!self.ok());
+    return std::forward<Self>(self).std::template expected<T, Error>::error();
+  }
+  /// With Apple's libc++, the inherited function does not accept `{}`.
+  T value_or(T fallback) && { return ok() ? std::move(**this) : std::move(fallback); }
 };
 
 /// Success without a value.
