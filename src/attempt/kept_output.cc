@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <cassert>
 #include <cerrno>
+#include <format>
 #include <string>
 #include <utility>
 
@@ -27,10 +28,7 @@ constexpr const char* stretch_keys[2][2] = {{"stdout_from", "stdout_to"},
                                             {"stderr_from", "stderr_to"}};
 
 // Always as many digits, so that a later text covers an earlier one.
-std::string digits(std::uint64_t number) {
-  const std::string text = std::to_string(number);
-  return std::string(20 - text.size(), '0') + text;
-}
+std::string digits(std::uint64_t number) { return std::format("{:020}", number); }
 
 std::string encode_skipped(const SkippedOutput& skipped) {
   posix::Record record;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cstddef>
+#include <format>
 #include <limits>
 #include <optional>
 #include <utility>
@@ -44,21 +45,19 @@ std::string_view trimmed(std::string_view text) {
 
 std::string in_quotes(std::string_view text) {
   constexpr std::size_t longest = 80;
-  constexpr std::string_view hex = "0123456789abcdef";
   std::string out = "'";
   for (const char c : text.substr(0, longest)) {
     if (c >= ' ' && c <= '~') {
       out += c;
     } else {
-      const auto byte = static_cast<unsigned char>(c);
-      out += "\\x";
-      out += hex[byte >> 4];
-      out += hex[byte & 15];
+      out += std::format("\\x{:02x}", static_cast<unsigned char>(c));
     }
   }
   if (text.size() > longest) out += "...";
   return out + "'";
 }
+
+std::string hex(std::uint64_t number) { return std::format("{:016x}", number); }
 
 std::string words_of(std::string_view type) {
   const std::size_t scope = type.rfind("::");

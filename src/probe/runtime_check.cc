@@ -26,8 +26,6 @@ constexpr Duration check_timeout = seconds(30);
 /// A test container is empty. A runtime that reports this command as missing has built it.
 constexpr const char* missing_command = "/gpl-test";
 
-bool mentions(std::string_view text, std::string_view part) { return text.find(part) != text.npos; }
-
 bool has_exited_with(const ProbeAnswer& answer, int code) {
   return answer.ending == Ending::exited && answer.number == code;
 }
@@ -95,16 +93,15 @@ class RuntimeTrial {
 /// A site can forbid directories as images, so most FATAL errors say nothing about real images.
 bool shows_broken_apptainer(const ProbeAnswer& answer) {
   if (has_exited_with(answer, 0)) return false;
-  return !has_exited_with(answer, 255) || mentions(answer.err, "ERROR  :") ||
-         mentions(to_lower(failure_text(answer)), "namespace") ||
-         mentions(failure_text(answer), "starter");
+  return !has_exited_with(answer, 255) || answer.err.contains("ERROR  :") ||
+         to_lower(failure_text(answer)).contains("namespace") ||
+         failure_text(answer).contains("starter");
 }
 
 /// --nv takes the driver from the linker's cache, and does not complain if it finds only libGL.
 bool is_libcuda_in_linker_cache() {
   constexpr std::size_t max_cache_bytes = std::size_t{16} << 20;
-  return mentions(SystemRoot().read("/etc/ld.so.cache", max_cache_bytes).value_or(""),
-                  "libcuda.so");
+  return SystemRoot().read("/etc/ld.so.cache", max_cache_bytes).value_or("").contains("libcuda.so");
 }
 
 void check_apptainer(RuntimeTrial& trial, RuntimeCheck& check) {
@@ -134,7 +131,7 @@ void check_podman(RuntimeTrial& trial, RuntimeCheck& check) {
   const ProbeAnswer with_gpus = trial.run_empty_container(
       {"--log-level=error", "--cgroup-manager=cgroupfs", "run", "--rm", "--network=host"}, options);
   if (!has_exited_with(with_gpus, 0) &&
-      (mentions(with_gpus.err, "nvidia.com/gpu") || mentions(with_gpus.err, "CDI devices")))
+      (with_gpus.err.contains("nvidia.com/gpu") || with_gpus.err.contains("CDI devices")))
     check.cuda_failure = failure_text(with_gpus) +
                          ". It needs podman 4.1 or newer, and a file from 'nvidia-ctk cdi "
                          "generate' in a version that this podman can read";
@@ -155,12 +152,12 @@ void check_docker(const RuntimeTrial& trial, RuntimeCheck& check) {
       check.failure =
           "Docker Desktop runs containers outside this machine's network. On Linux or in WSL2, "
           "install Docker Engine or podman";
-  } else if (mentions(engine, "rootless")) {
+  } else if (engine.contains("rootless")) {
     check.failure = "rootless Docker does not share this machine's network. Use podman";
   }
   // A container needs an image, so none is started.
   if (check.failure.empty() && check.has_tested_cuda && uses_cdi(check.runtime) &&
-      !mentions(trial.run({"info", "--format={{.DiscoveredDevices}}"}).out, "nvidia.com/gpu="))
+      !trial.run({"info", "--format={{.DiscoveredDevices}}"}).out.contains("nvidia.com/gpu="))
     check.cuda_failure =
         "nvidia-container-runtime-hook is missing or in CDI mode, and 'docker info' lists no CDI "
         "device of NVIDIA. Install the NVIDIA Container Toolkit, and restart Docker. CDI needs "

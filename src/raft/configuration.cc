@@ -40,10 +40,6 @@ bool is_ready(const MemberFacts& member) {
 
 bool stays(const MemberFacts& member) { return !member.gives_up && !is_gone(member); }
 
-bool lacks_link(const MemberFacts& member, NodeId other) {
-  return std::ranges::count(member.unlinked, other) > 0;
-}
-
 /// Makes those members give up that should not vote: sleeping ones, unless the leader may sleep
 /// too, and those without a direct link to the leader or to a better member.
 std::vector<MemberFacts> without_unsuitable(std::vector<MemberFacts> members, NodeId leader) {
@@ -227,7 +223,8 @@ std::size_t tolerated_losses(const std::vector<MemberFacts>& voters) {
   const auto can_be_elected = [&](std::size_t candidate, unsigned failed) {
     std::size_t votes = 0;
     for (std::size_t i = 0; i < live.size(); ++i)
-      if ((failed >> i & 1U) == 0 && !lacks_link(live[candidate], live[i].id)) ++votes;
+      if ((failed >> i & 1U) == 0 && !std::ranges::contains(live[candidate].unlinked, live[i].id))
+        ++votes;
     return (failed >> candidate & 1U) == 0 && votes > voters.size() / 2;
   };
   std::size_t fatal = live.size();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cassert>
+#include <format>
 #include <optional>
 #include <variant>
 
@@ -76,10 +77,7 @@ Error wrong_record(const std::string& name, std::uint64_t offset, const Error& e
 
 }  // namespace
 
-std::string file_number(std::uint64_t number) {
-  const std::string text = std::to_string(number);
-  return std::string(digits - text.size(), '0') + text;
-}
+std::string file_number(std::uint64_t number) { return std::format("{:0{}}", number, digits); }
 
 std::optional<std::uint64_t> take_file_number(std::string_view& text) {
   if (text.size() < digits) return std::nullopt;

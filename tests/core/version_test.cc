@@ -63,10 +63,9 @@ TEST_CASE("each spelling that PEP 440 knows comes out in the one normal form") {
       {"1.2-dev.05", "1.2.dev5"},
       {"1!1.2rc3.post4.dev5+Ab-006_z", "1!1.2rc3.post4.dev5+ab.6.z"},
   };
-  for (const auto& spelling : spellings) {
-    const std::string& written = spelling.first;  // clang 14 captures no structured binding
+  for (const auto& [written, normal] : spellings) {
     CAPTURE(written);
-    CHECK(normalised(version(written)) == spelling.second);
+    CHECK(normalised(version(written)) == normal);
   }
 }
 

@@ -154,8 +154,7 @@ TEST_CASE("another program's words are no gpl, and its hanging up is told") {
       {"SSH-2.0-OpenSSH_9.2p1 Debian-2\r\n" + std::string(600, 'x'), Code::invalid},
       {std::string(600, '\xff'), Code::invalid},
       {"", Code::not_found}};
-  for (const auto& [answer, code] : answers) {
-    const std::string& words = answer;  // clang 14 captures no structured binding
+  for (const auto& [words, code] : answers) {
     CAPTURE(words);
     const auto loop = make_loop();
     Served served;

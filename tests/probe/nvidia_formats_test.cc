@@ -80,8 +80,7 @@ TEST_CASE("each layout of the topology is read") {
                                                   {"nv8", all_linked(8, 13)},
                                                   {"nv18", all_linked(8, 23)},
                                                   {"phb", {3, 0}}}) {
-    const std::string file = name;  // clang 14 captures no structured binding
-    CAPTURE(file);
+    CAPTURE(name);
     const auto links = gpl::probe::parse_nvidia_topology(nvidia_format("topo-" + name + ".txt"));
     CHECK(links.size() == second_card.size());
     CHECK(links.at(1) == second_card);

@@ -124,8 +124,7 @@ TEST_CASE("gpl-protocol(7) names every struct that is in a message") {
   Within<LinkMessage>::put_inner(structs);
   const Entries listed = entries("STRUCTS");
   const std::map<std::string, std::size_t> on_page(listed.begin(), listed.end());
-  for (const auto& [listed_name, count] : structs) {
-    const std::string& name = listed_name;  // clang 14 captures no structured binding
+  for (const auto& [name, count] : structs) {
     CAPTURE(name);
     const auto found = on_page.find(name);
     REQUIRE(found != on_page.end());

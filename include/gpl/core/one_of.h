@@ -18,8 +18,6 @@ template <class... Fs>
 struct Overloaded : Fs... {
   using Fs::operator()...;
 };
-template <class... Fs>
-Overloaded(Fs...) -> Overloaded<Fs...>;  // clang 14 does not find it by itself
 
 /// "place gang" of a variant that holds a command::PlaceGang.
 template <class Variant>

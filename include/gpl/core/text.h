@@ -39,12 +39,7 @@ std::string printable(std::string_view text);
 std::string shell_words(const std::vector<std::string>& argv);
 
 /// 16 digits: how ids of peers and clusters are shown.
-inline std::string hex(std::uint64_t number) {
-  std::string text(16, '0');
-  for (std::size_t i = text.size(); i-- > 0; number >>= 4U)
-    text[i] = "0123456789abcdef"[number & 15U];
-  return text;
-}
+std::string hex(std::uint64_t number);
 
 /// The number that the whole text is; nothing for whatever else, and for one that N does not hold.
 template <class N>

@@ -14,10 +14,6 @@ bool applies_to_device(const AccessRule& rule, std::string_view device) {
   return rule.device.empty() || rule.device == device;
 }
 
-bool is_for_person(const AccessRule& rule, const std::string& person) {
-  return std::ranges::find(rule.people, person) != rule.people.end();
-}
-
 /// Maintenance comes first, and a loan overrides a longer ownership.
 const AccessRule* find_governing_rule(const AccessRules& rules, std::string_view device,
                                       Instant at) {
@@ -79,7 +75,8 @@ const AccessRule* find_barring_rule(const AccessRules& rules, std::string_view d
        at = next_rule_change(rules, *at))
     if (const AccessRule* rule = find_governing_rule(rules, device, *at);
         rule != nullptr &&
-        (rule->is_maintenance() || (!claimant.yields && !is_for_person(*rule, claimant.person))))
+        (rule->is_maintenance() ||
+         (!claimant.yields && !std::ranges::contains(rule->people, claimant.person))))
       return rule;
   return nullptr;
 }
@@ -89,7 +86,7 @@ Access access_to(const AccessRules& rules, std::string_view device, const Claima
   if (find_barring_rule(rules, device, claimant, now) != nullptr) return Access::barred;
   const AccessRule* rule = find_governing_rule(rules, device, now);
   if (rule == nullptr) return Access::shared;
-  return is_for_person(*rule, claimant.person) ? Access::own : Access::guest;
+  return std::ranges::contains(rule->people, claimant.person) ? Access::own : Access::guest;
 }
 
 bool admits_later(AccessRules rules, std::string_view device, const Claimant& claimant,

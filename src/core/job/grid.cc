@@ -1,6 +1,7 @@
 #include "gpl/core/grid.h"
 
 #include <algorithm>
+#include <format>
 #include <map>
 
 #include "gpl/core/text.h"
@@ -160,9 +161,8 @@ std::vector<std::string> parameter_names(const Grid& grid) {
 
 std::string range_value(const GridRange& range, std::uint64_t index) {
   const std::int64_t number = range.first + range.step * static_cast<std::int64_t>(index);
-  std::string digits = std::to_string(number < 0 ? -number : number);
   const std::size_t length = std::size_t{range.decimals} + std::max(range.width, 1U);
-  digits.insert(0, length - std::min(length, digits.size()), '0');
+  std::string digits = std::format("{:0{}}", number < 0 ? -number : number, length);
   if (range.decimals > 0) digits.insert(digits.size() - range.decimals, 1, '.');
   if (number < 0) digits.insert(0, 1, '-');
   return digits;
@@ -189,8 +189,7 @@ std::string task_directory(const Grid& grid, TaskId task) {
   task = array_task_of(task);
   constexpr std::size_t max_directory_bytes = 120;
   const std::size_t width = std::to_string(count_points(grid) - 1).size();
-  std::string directory = std::to_string(task.value);
-  directory.insert(0, width - std::min(width, directory.size()), '0');
+  std::string directory = std::format("{:0{}}", task.value, width);
   for (const auto& [name, text] : values_of_point(grid, task, false)) {
     const std::string part = as_name_part(name) + "=" + as_name_part(text);
     if (directory.size() + 1 + part.size() > max_directory_bytes) break;

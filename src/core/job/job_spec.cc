@@ -9,13 +9,11 @@
 namespace gpl {
 namespace {
 
-bool holds_nul(std::string_view text) { return text.find('\0') != std::string_view::npos; }
-
 Status validate_command(const std::vector<std::string>& command) {
   if (command.empty()) return invalid_job("no command to run");
   if (command.front().empty()) return invalid_job("the command name is empty");
   for (const std::string& word : command) {
-    if (holds_nul(word)) return invalid_job("command: a NUL byte follows " + before_nul(word));
+    if (word.contains('\0')) return invalid_job("command: a NUL byte follows " + before_nul(word));
   }
   return success();
 }
@@ -30,7 +28,7 @@ Status validate_name(const std::string& name) {
 Status validate_stage(const JobSpec& spec) {
   for (const std::string& path : spec.stage) {
     if (path.empty()) return invalid_job("stage: the path is empty");
-    if (holds_nul(path)) return invalid_job("stage: a NUL byte follows " + before_nul(path));
+    if (path.contains('\0')) return invalid_job("stage: a NUL byte follows " + before_nul(path));
   }
   return success();
 }
@@ -47,7 +45,8 @@ bool climbs(std::string_view path) {
 Status validate_outputs(const std::vector<std::string>& outputs) {
   for (const std::string& pattern : outputs) {
     if (pattern.empty()) return invalid_job("out: the pattern is empty");
-    if (holds_nul(pattern)) return invalid_job("out: a NUL byte follows " + before_nul(pattern));
+    if (pattern.contains('\0'))
+      return invalid_job("out: a NUL byte follows " + before_nul(pattern));
     if (pattern.front() == '/')
       return invalid_job("out: " + quoted_word(pattern) +
                          " is an absolute path. Use a path relative to the job's directory");
@@ -98,7 +97,7 @@ Status validate_needs(const JobSpec& spec) {
   if (spec.needs->size() > max_programs)
     return invalid_job("needs: more than " + counted(max_programs, "program"));
   for (const std::string& name : *spec.needs)
-    if (name.empty() || name.size() > WorkerData::max_path_bytes || holds_nul(name) ||
+    if (name.empty() || name.size() > WorkerData::max_path_bytes || name.contains('\0') ||
         (!name.starts_with('/') && name.find('/') != std::string::npos))
       return invalid_job("needs: expected a program's name or absolute path of at most " +
                          counted(WorkerData::max_path_bytes, "byte") + ", not " + in_quotes(name));
@@ -113,7 +112,7 @@ Status validate_worker_data(const JobSpec& spec) {
     if (std::max(path.size(), name.size()) > WorkerData::max_path_bytes)
       return invalid_job("worker data: a path is longer than " +
                          std::to_string(WorkerData::max_path_bytes) + " bytes");
-    if (!path.starts_with('/') || holds_nul(path))
+    if (!path.starts_with('/') || path.contains('\0'))
       return invalid_job("worker data: " + before_nul(path) + " is not an absolute path");
     if (name.empty()) continue;
     if (!lies_in_a_folder(name))
@@ -142,7 +141,7 @@ Status validate_batch(const JobSpec& spec) {
   const BatchScript* batch = spec.batch->get();
   if (batch == nullptr) return success();
   for (const std::string* path : {&batch->directory, &batch->output, &batch->error, &*batch->input})
-    if (holds_nul(*path) || path->size() > JobInput::max_path_bytes)
+    if (path->contains('\0') || path->size() > JobInput::max_path_bytes)
       return invalid_job("batch script: a path contains a NUL byte or is longer than " +
                          std::to_string(JobInput::max_path_bytes) + " bytes");
   const BatchLabels& labels = *batch->labels;
@@ -156,7 +155,7 @@ Status validate_batch(const JobSpec& spec) {
       begin < Instant{} || begin > year_3000)
     return invalid_job("batch script: the begin time is out of range");
   if (const std::string& identity = *batch->shared_directory;
-      holds_nul(identity) || identity.size() > 2 * JobInput::max_path_bytes ||
+      identity.contains('\0') || identity.size() > 2 * JobInput::max_path_bytes ||
       (!identity.empty() && spec.staging != StagingMode::none))
     return invalid_job("batch script: the identity of its directory is invalid");
   if (batch->tasks == 0 || batch->cpus_per_task == 0 ||
@@ -196,13 +195,13 @@ Status validate_env(const std::vector<EnvironmentVariable>& env) {
     if (variable.name.empty())
       return invalid_job("env: a variable has no name (its value is " + before_nul(variable.value) +
                          ")");
-    if (holds_nul(variable.name))
+    if (variable.name.contains('\0'))
       return invalid_job("env: a variable name contains a NUL byte after " +
                          before_nul(variable.name));
     if (variable.name.find('=') != std::string::npos)
       return invalid_job("env: " + quoted_word(variable.name) +
                          " is not a valid variable name because it contains '='");
-    if (holds_nul(variable.value))
+    if (variable.value.contains('\0'))
       return invalid_job("env: the value of " + quoted_word(variable.name) +
                          " contains a NUL byte");
   }
@@ -238,7 +237,7 @@ Status validate(const JobSpec& spec) {
   }
   if (spec.time_limit && *spec.time_limit <= Duration{})
     return invalid_job("time limit: must be greater than zero");
-  if (*spec.python_path && holds_nul(**spec.python_path))
+  if (*spec.python_path && (*spec.python_path)->contains('\0'))
     return invalid_job("PYTHONPATH: contains a NUL byte");
   if (spec.umask->value_or(0) > 0777) return invalid_job("umask: must be at most 0777");
   return success();

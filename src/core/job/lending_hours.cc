@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cassert>
 #include <cstddef>
+#include <format>
 
 #include "gpl/core/text.h"
 
@@ -52,8 +53,7 @@ Result<DayTimes> take_times(TextCursor& in) {
   return DayTimes{begin.value(), end.value() == 0 ? minutes_of_day : end.value()};
 }
 
-std::string two_digits(int number) { return (number < 10 ? "0" : "") + std::to_string(number); }
-std::string time_of(int minute) { return two_digits(minute / 60) + ":" + two_digits(minute % 60); }
+std::string time_of(int minute) { return std::format("{:02}:{:02}", minute / 60, minute % 60); }
 
 bool contains(const DayTimes& times, int minute) {
   if (times.begin < times.end) return times.begin <= minute && minute < times.end;

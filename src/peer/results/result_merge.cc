@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <format>
 #include <iterator>
 #include <tuple>
 #include <utility>
@@ -469,10 +470,7 @@ std::string summarize_missing(const std::vector<wire::MissingFiles>& missing) {
 
 std::string earlier_prefix(const Fence& attempt) {
   // The padding makes the names sort by age.
-  constexpr std::size_t digits = 6;
-  std::string number = std::to_string(attempt.attempt.value);
-  number.insert(0, digits - std::min(digits, number.size()), '0');
-  return std::string(wire::earlier_directory) + "/" + number + "/";
+  return std::format("{}/{:06}/", wire::earlier_directory, attempt.attempt.value);
 }
 
 }  // namespace gpl::peer

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 #include <array>
-#include <cstdio>
+#include <format>
 #include <utility>
 
 #include "gpl/core/text.h"
@@ -38,21 +38,13 @@ std::uint64_t kfd_property(std::string_view text, std::string_view name) {
 constexpr const char* nodes_folder = "/sys/class/kfd/kfd/topology/nodes";
 
 std::string pci_of(const KfdProperties& node) {
-  char text[40];
-  std::snprintf(text, sizeof text, "%04llx:%02llx:%02llx.%llx",
-                static_cast<unsigned long long>(node.domain & 0xffffffffU),
-                static_cast<unsigned long long>(node.location >> 8 & 0xffU),
-                static_cast<unsigned long long>(node.location >> 3 & 0x1fU),
-                static_cast<unsigned long long>(node.location & 7U));
-  return text;
+  return std::format("{:04x}:{:02x}:{:02x}.{:x}", node.domain & 0xffffffffU,
+                     node.location >> 8 & 0xffU, node.location >> 3 & 0x1fU, node.location & 7U);
 }
 
 // As rocminfo and ROCR_VISIBLE_DEVICES write it.
 std::string uuid_of(const KfdProperties& node) {
-  if (node.unique_id == 0) return "";
-  char text[24];
-  std::snprintf(text, sizeof text, "GPU-%016llx", static_cast<unsigned long long>(node.unique_id));
-  return text;
+  return node.unique_id == 0 ? "" : "GPU-" + hex(node.unique_id);
 }
 
 // The frame buffer's banks: HSA heap types 1 (seen by the host) and 2 (not).
@@ -220,12 +212,7 @@ KfdProperties parse_kfd_properties(std::string_view text) {
 
 std::string gfx_name(std::uint64_t gfx_target) {
   if (gfx_target == 0) return "";
-  char text[48];
-  std::snprintf(text, sizeof text, "gfx%llu%llx%llx",
-                static_cast<unsigned long long>(gfx_target / 10000),
-                static_cast<unsigned long long>(gfx_target / 100 % 100),
-                static_cast<unsigned long long>(gfx_target % 100));
-  return text;
+  return std::format("gfx{}{:x}{:x}", gfx_target / 10000, gfx_target / 100 % 100, gfx_target % 100);
 }
 
 DeviceFindings find_amd(const SystemRoot& root) {

@@ -110,10 +110,6 @@ std::string printable_version(const std::optional<PythonValue>& value) {
   return plain && value->text.size() <= longest ? value->text : "";
 }
 
-bool has(const FrameworkBackends& backends, AcceleratorKind kind) {
-  return std::find(backends.kinds.begin(), backends.kinds.end(), kind) != backends.kinds.end();
-}
-
 std::optional<FrameworkBackends> by_source(const SystemRoot& root, const Distribution& distribution,
                                            std::string_view framework) {
   FrameworkBackends backends;
@@ -128,7 +124,7 @@ std::optional<FrameworkBackends> by_source(const SystemRoot& root, const Distrib
     const std::optional<PythonValue> said = row.value_of(*text, row.name);
     if (!said) continue;
     decided = true;
-    if (!said->is_true || has(backends, row.kind)) continue;
+    if (!said->is_true || std::ranges::contains(backends.kinds, row.kind)) continue;
     const std::string version =
         printable_version(row.version_name.empty() ? said : row.value_of(*text, row.version_name));
     backends.add(row.kind, row.kind == rocm ? rocm_release(version) : version);

@@ -51,11 +51,6 @@ bool same_version(const std::string& a, const std::string& b) {
   return left.value().compare_public(right.value()) == 0;
 }
 
-template <class Items, class Matches>
-std::size_t count_of(const Items& items, Matches matches) {
-  return static_cast<std::size_t>(std::count_if(items.begin(), items.end(), matches));
-}
-
 std::string counted(std::size_t count, std::string_view kind) {
   return std::to_string(count) + " " + std::string(kind) + (count == 1 ? " device" : " devices");
 }
@@ -200,10 +195,10 @@ std::vector<std::string> probe_disagreements(std::string_view framework,
        {AcceleratorKind::cuda, AcceleratorKind::rocm, AcceleratorKind::mps, AcceleratorKind::xpu}) {
     const bool drives =
         std::find(build.backends.begin(), build.backends.end(), kind) != build.backends.end();
-    const std::size_t seen =
-        count_of(answer.devices, [&](const SeenDevice& device) { return device.kind == kind; });
-    const std::size_t usable = count_of(
-        devices, [&](const Accelerator& device) { return device.kind == kind && device.usable; });
+    const auto seen =
+        static_cast<std::size_t>(std::ranges::count(answer.devices, kind, &SeenDevice::kind));
+    const auto usable = static_cast<std::size_t>(std::ranges::count_if(
+        devices, [&](const Accelerator& device) { return device.kind == kind && device.usable; }));
     if (seen > 0 && !drives) {
       found.push_back(name + " sees " + counted(seen, name_of(kind)) +
                       ", but its installed files show no support for that kind");

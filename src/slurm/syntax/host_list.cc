@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <format>
 #include <optional>
 #include <utility>
 
@@ -15,8 +16,7 @@ using HostNames = std::vector<std::string>;
 bool separates_hosts(char c) { return c == ',' || is_whitespace(c); }
 
 std::string host_number(std::uint64_t number, std::size_t width) {
-  const std::string digits = std::to_string(number);
-  return std::string(width - std::min(width, digits.size()), '0') + digits;
+  return std::format("{:0{}}", number, width);
 }
 
 Error host_list_too_large() {

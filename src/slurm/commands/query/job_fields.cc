@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <format>
 #include <utility>
 
 #include "gpl/core/one_of.h"
@@ -30,9 +31,8 @@ std::string duration(std::optional<Duration> time, Dialect dialect, const char* 
   if (!time) return if_absent;
   const std::int64_t total = std::max<std::int64_t>(time->count_ms, 0) / 1000;
   if (dialect == Dialect::sort) return to_string(total);
-  const auto two_digits = [](std::int64_t part) { return to_string(100 + part).substr(1); };
-  std::string text = two_digits(total / 3600 % 24) + ":" + two_digits(total / 60 % 60) + ":" +
-                     two_digits(total % 60);
+  std::string text =
+      std::format("{:02}:{:02}:{:02}", total / 3600 % 24, total / 60 % 60, total % 60);
   if (total >= 86400) return to_string(total / 86400) + "-" + text;
   if (dialect != Dialect::squeue) return text;
   return text.substr(std::min<std::size_t>(text.find_first_not_of("0:"), 4));
