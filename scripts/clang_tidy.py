@@ -178,7 +178,8 @@ class Linter:
         confirmed: list[Finding] = []
         for path in paths:
             inputs = self.inputs(path)
-            if any(finding.paths[0] in inputs & self.scope.keys() for finding in confirmed) and path not in suspect_files:
+            linted = inputs.intersection(self.scope)
+            if any(finding.paths[0] in linted for finding in confirmed) and path not in suspect_files:
                 continue  # It includes a header that has to change anyway.
             findings = self.run([path]) if suspects is None or inputs & suspect_files else []
             if not findings:

@@ -124,11 +124,11 @@ class MemorySink : public ChunkSink {
   int puts = 0;
 };
 
-inline const TreeEntry& entry_at(const Manifest& manifest, const std::string& path) {
+inline const TreeEntry& entry_at(const Manifest& manifest, std::string_view path) {
   for (const TreeEntry& entry : manifest.entries) {
     if (entry.path == path) return entry;
   }
-  FAIL("no such entry: " << path);
+  FAIL("no such entry: " << std::string(path));
   return manifest.entries.front();
 }
 
