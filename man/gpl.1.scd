@@ -817,8 +817,9 @@ _docs/installing.md_ has the commands. These settings affect a build:
 	C++ library of that GCC. With conda-forge's GCC, the build uses the system's C library.
 
 *XDG_CACHE_HOME*
-	Downloaded tools are in its _gpl/toolchain_, and are never updated. Delete that directory
-	to get the newest ones. The default is _~/.cache_. GCC and CMake take 1.2 GB.
+	Downloaded tools are in its _gpl/toolchain_. The default is _~/.cache_, and the path must
+	not contain a space. GCC and CMake take about 1.5 GB. The tools are never updated: delete
+	that directory and run *scripts/build* to get the current builds of the same versions.
 
 *CMAKE_BUILD_PARALLEL_LEVEL*
 	Limits parallel compilers. pip's default is one per CPU and per 2 GiB of memory.

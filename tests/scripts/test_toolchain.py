@@ -47,8 +47,7 @@ class Machine:
 
 @pytest.fixture
 def machine(tmp_path):
-    (tmp_path / "a home").mkdir()
-    return Machine(tmp_path / "a home")
+    return Machine(tmp_path)
 
 
 @pytest.mark.parametrize("gcc, cmake", [("16.1.0", "4.4.0"), ("17.0.1", "4.10.2")])
@@ -59,7 +58,7 @@ def test_new_tools_on_path_are_used(machine, gcc, cmake):
     assert (done.returncode, done.stdout, done.stderr) == (0, f"{machine.bin}\n", "")
 
 
-@pytest.mark.parametrize("name, variables", [("g++-16", {}), ("mine", {"CXX": "mine"})])
+@pytest.mark.parametrize("name, variables", [("g++-16", {}), ("mine", {"CXX": "mine -m64"})])
 def test_a_new_compiler_may_have_another_name(machine, name, variables):
     machine.add_tools("12.2.0", "4.4.0")
     machine.add(name, "echo 16.2.0")
@@ -85,10 +84,18 @@ def test_a_failed_installation_is_repeated(machine):
     machine.add("micromamba", MICROMAMBA)
     (machine.home / "offline").touch()
     done = machine.run()
-    assert (done.returncode, done.stdout) == (1, "") and "cannot install GCC 16" in done.stderr
+    assert (done.returncode, done.stdout) == (1, f"{machine.bin}\n") and "cannot install GCC 16" in done.stderr
     (machine.home / "offline").unlink()
     assert machine.output_of("g++-16") == "99.0 from conda\n"
     assert machine.downloads() == ["16", "16", "4.4"]
+
+
+@pytest.mark.parametrize("cache", ["my cache", "bin/micromamba/cache"])
+def test_an_unusable_cache_is_refused_before_the_download(machine, cache):
+    machine.add("micromamba", MICROMAMBA)
+    done = machine.run(XDG_CACHE_HOME=machine.home / cache)
+    assert done.returncode == 1 and "Set XDG_CACHE_HOME to a writable directory without spaces" in done.stderr
+    assert not (machine.home / "downloads").exists()
 
 
 def test_without_micromamba_the_build_stops_with_one_message(machine):
