@@ -5,6 +5,8 @@ if(APPLE)
   foreach(prefix IN LISTS CMAKE_PREFIX_PATH)
     include_directories(SYSTEM "${prefix}/include")
   endforeach()
+  # Debian's Asio and toml++ expect other headers to include these, which libc++ does only before C++23.
+  add_compile_options("SHELL:-include cfloat" "SHELL:-include exception" "SHELL:-include stdexcept")
 endif()
 
 set(missing_files "")
