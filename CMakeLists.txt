@@ -1,6 +1,6 @@
 cmake_minimum_required(VERSION 4.4)
 include(cmake/compiler.cmake)
-project(gpl VERSION 0.4.0 LANGUAGES CXX DESCRIPTION "A workload-agnostic GPU layer in one binary")
+project(gpl VERSION 0.5.0 LANGUAGES CXX DESCRIPTION "A workload-agnostic GPU layer in one binary")
 
 include(GNUInstallDirs)
 include(cmake/runtime_libraries.cmake)

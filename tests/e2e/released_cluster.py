@@ -24,7 +24,9 @@ while True:
 # Read now, because the recording hides the home directory, in which the checkout may be.
 FAKE_SLURM = pathlib.Path(__file__).with_name("fake_slurm.py").read_text()
 COPIED, COPIED_ARRAY, WEB, IDLE, OVER_QUOTA, POOLED, GRID, CHECKPOINTED, BATCH, SPAWNED = range(1, 11)
+GANGS, PROJECT, LOCKED = range(11, 14)
 RESUMING = "cat saved/step && exec echo $COLOUR; mkdir -p saved; echo 1 >saved/step; exit 3"
+IN_PROJECT = "cat ../lib step.ckpt && exit; echo 1 >step.ckpt; echo above >../above; exit 3"
 SCRIPT = "#!/bin/sh\n#SBATCH --signal=USR1@30 --time=10 --exclude=lab1 --requeue\necho batch $SLURM_JOB_ID\n"
 
 
@@ -62,6 +64,19 @@ def populate_level_4(admin, ana):
     assert ana("wait", GRID, CHECKPOINTED, SPAWNED).returncode == 3
 
 
+def populate_level_5(admin, ana):
+    ok(ana, "submit", "--nodes", "2", "--array", "0-1", "--out", "r*", "--", "sh", "-c",
+       "echo $GPL_TASK_ID | tee r$GPL_TASK_ID.$RANK")
+    ana.bash("mkdir -p project/sub && cd project && echo lib | tee lib >sub/own && git init -q && git add .", check=True)
+    ok(ana, "submit", "--checkpoint", "*.ckpt", "--out", "../above", "--", "sh", "-c", IN_PROJECT,
+       cwd=ana.work / "project" / "sub")
+    assert ana("wait", GANGS, PROJECT).returncode == 3
+    assert int(ok(ana, "submit", "--after", OVER_QUOTA, "--", "echo", "unlocked")) == LOCKED
+    ok(admin, "hold", "--lock", LOCKED)
+    ok(admin, "quota", "--default", "--max-time", "900d")
+    ok(admin, "peers", "reserve", "lab3", "--for", "ana", "--reason", "recorded")
+
+
 def populate(everyone, with_snapshot):
     lab1, lab2, lab3, ana, bob = everyone
     for peer in (lab1, lab2, lab3):
@@ -96,6 +111,8 @@ def populate(everyone, with_snapshot):
     assert int(ok(lab1, "submit", "--allow-pending", "--label", "pool=slurm", "--", "echo", "pooled")) == POOLED
     if lab1.told("status")["feature_level"] >= 4:
         populate_level_4(lab1, ana)
+    if lab1.told("status")["feature_level"] >= 5:
+        populate_level_5(lab1, ana)
     for peer in (lab1, lab2, lab3) if with_snapshot else ():
         fill_log_until_snapshot(lab3, state_directory(peer) / "peer" / "log")
     for peer in (lab1, lab2, lab3):
@@ -201,3 +218,21 @@ def check_level_4(everyone):
     assert ok(ana, "logs", resumed) == "1\ngreen"
     assert ok(ana, "logs", BATCH) == f"batch {BATCH}"
     assert python(ana, f"gpulayer.job({SPAWNED}).result()") == "7"
+
+
+def check_level_5(everyone):
+    """Continues after `check`."""
+    admin, _, _, ana, _ = everyone
+    assert admin.told("quota")["default"]["max_time_ms"] == 900 * 86400 * 1000
+    assert [(peer["peer"], rule["reason"]) for peer in admin.told("peers")["peers"]
+            for rule in peer["reservations"]] == [("lab3", "recorded")]
+    assert sorted(ok(ana, "logs", GANGS).splitlines()) == ["[0] [0] 0", "[0] [1] 0", "[1] [0] 1", "[1] [1] 1"]
+    ok(ana, "get", GANGS, "--into", "gangs")
+    assert sorted(path.name for path in (ana.work / "gangs").iterdir()) == ["r0.0", "r0.1", "r1.0", "r1.1"]
+    ok(ana, "get", PROJECT, "../above", "--into", "project/sub")
+    assert (ana.work / "project" / "above").read_text() == "above\n"
+    resumed = ok(ana, "rerun", "--resume", "--as-it-was", PROJECT)
+    assert "administrator" in refused(ana, "release", LOCKED, code=1)
+    ok(admin, "release", LOCKED)
+    ok(ana, "wait", resumed, LOCKED)
+    assert (ok(ana, "logs", resumed), ok(ana, "logs", LOCKED)) == ("lib\n1", "unlocked")

@@ -34,7 +34,7 @@ LATER = ("--allow-pending", "--label", "stage=later")
 INPUT = "a line that compresses well\n" * 2000
 # No namespace covers the kernel version, so strace replaces the first three fields of a worker's uname(2).
 WRAPPER = r"""#!/bin/sh
-[ "$1" = worker ] || exec /srv/gpl "$@"
+[ "$1" = worker ] || [ "$STARTS_QUEUE" ] || exec /srv/gpl "$@"
 names=$(printf %-65s Linux "$(hostname)" 6.1.0 | tr ' ' '\0' | od -An -v -tx1 | tr -d ' \n')
 exec strace -Df --seccomp-bpf -o /dev/null -e trace=uname -e "inject=uname:poke_exit=@arg1=$names" /srv/gpl "$@"
 """
@@ -141,13 +141,37 @@ def populate(place, with_snapshot=False):
     eventually(lambda: journal.read_bytes() != before, 30, "that the keeper records the outcome")
     if succeed(place, "--version") != "gpl 0.1.0\n":
         [late] = worker.state().glob("attempts/*/work/**/late.txt")
-        eventually(late.parent.with_name("synced").exists, 30, "that the keeper syncs the output files")
+        work = next(parent for parent in late.parents if parent.parent.parent.name == "attempts")
+        eventually(work.with_name("synced").exists, 30, "that the keeper syncs the output files")
     end_keeper(worker, signal.SIGKILL)
     eventually(lambda: not alive(), 30, "that the guards end the jobs")
     block.unlink()
     for left in place.tmp.iterdir():
         shutil.rmtree(left)
     place.write_config(LABELLED)
+
+
+def populate_private_queue(place):
+    """The queue of gpl 0.4.0 shares its job numbers with local runs."""
+    (place.work / "input.txt").write_text(INPUT)
+    place.write_config(CONFIGURATION + OFFER)
+    assert place("run", "--name", "local", "--", "sh", "-c", "echo kept >local.txt; exit 4").returncode == 4
+    # The wrapper's strace would keep a pipe open.
+    place("submit", "--name", "ended", "--", "sh", "-c", "echo out; wc -l <input.txt >result.txt",
+          env={"STARTS_QUEUE": "1"}, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, check=True)
+    succeed(place, "wait", "ended")
+    submit(place, "queued", 'wc -l <input.txt; echo "$TOKEN"', *LATER, "--secret", "TOKEN", env={"TOKEN": "sealed"})
+    succeed(place, "worker", "stop")
+    eventually(lambda: not alive(), 60, "that the keeper exits")
+
+
+def check_private_queue(place):
+    succeed(place, "wait", "ended", "queued")
+    assert [succeed(place, "logs", name) for name in ("ended", "queued")] == ["out\n", "2000\nsealed\n"]
+    succeed(place, "get", "ended")
+    succeed(place, "get", "L1")
+    assert [(place.work / name).read_text() for name in ("result.txt", "local.txt")] == ["2000\n", "kept\n"]
+    assert submit(place, "new", "true") == 4
 
 
 def check_local_history(place):
@@ -211,7 +235,8 @@ def unpack(place, name):
         for member in members:
             member.uid, member.gid = os.geteuid(), os.getegid()
         archive.extractall(state, members, numeric_owner=True)
-    shutil.move(state / "cluster.key", place.config / "gpl")
+    if not name.endswith("-private"):
+        shutil.move(state / "cluster.key", place.config / "gpl")
     place.write_config(LABELLED)
     return state
 
@@ -233,7 +258,8 @@ def add_state(archive, place, prefix=""):
 def pack(place, path):
     with tarfile.open(path, "w:xz") as archive:
         add_state(archive, place)
-        archive.add(place.config / "gpl" / "cluster.key", "cluster.key")
+        for key in place.config.glob("gpl/cluster.key"):  # A private queue has none.
+            archive.add(key, key.name)
 
 
 def record(binary, commit):
@@ -259,10 +285,13 @@ def record(binary, commit):
     # The peer would offer the Python environments that it finds here.
     for hidden in (pwd.getpwuid(0).pw_dir, "/opt", "/usr/local/lib", "/usr/lib/python3/dist-packages"):
         subprocess.run(["mount", "-t", "tmpfs", "tmpfs", hidden], check=True)
-    for name in (commit, f"{commit}-snapshot"):
+    for name in (commit, f"{commit}-snapshot", f"{commit}-private"):
         (root / name).mkdir()
         place = Place(str(gpl), root / name)
-        populate(place, with_snapshot=name != commit)
+        if name.endswith("-private"):
+            populate_private_queue(place)
+        else:
+            populate(place, with_snapshot=name != commit)
         pack(place, f"{name}.tar.xz")
         shutil.rmtree(root / name)
     subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", "/run"], check=True)

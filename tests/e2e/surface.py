@@ -1,4 +1,4 @@
-"""The public surface of a gpl binary, as a set of one-line entries, and the record of it that may only grow.
+"""The public surface of a gpl binary, as a set of one-line entries, and the record of it.
 
     command peers                       flag run --memory VALUE
     exit wait-timeout 1                 json status .peers[].name string
@@ -70,6 +70,11 @@ for found in pkgutil.iter_modules(gpulayer.__path__):
 def recorded():
     lines = (line for path in RELEASES.glob("*.txt") for line in path.read_text().splitlines())
     return {line for line in lines if line and not line.startswith("#")}
+
+
+def intended_differences():
+    """The entries and examples that a line of the changelog ends with, as in <!-- changes: config some_key -->."""
+    return set(re.findall(r"<!-- changes: (.+?) -->", (ROOT / "CHANGELOG.md").read_text()))
 
 
 def not_in(entries, others):

@@ -6,27 +6,31 @@ import pytest
 import released_cluster
 import surface
 from conftest import CASES
-from released_state import CONFIGURATION, RELEASES, check_jobs, check_local_history, start_worker, succeed, unpack
+from released_state import (CONFIGURATION, RELEASES, check_jobs, check_local_history, check_private_queue, start_worker,
+                            succeed, unpack)
 
 ARCHIVES = sorted(path.name.removesuffix(".tar.xz") for path in RELEASES.glob("*.tar.xz"))
 CLUSTERS = [name for name in ARCHIVES if "-cluster" in name]
+PRIVATE_QUEUES = [name for name in ARCHIVES if name.endswith("-private")]
 
 
 def test_every_recorded_release_has_its_state_directories():
     releases = {path.stem for path in RELEASES.glob("*.txt")} - {"unreleased"}
-    assert releases >= {"78f5371", "21ac9a7", "cdfc4db0", "3b350c39"}
+    assert releases >= {"78f5371", "21ac9a7", "cdfc4db0", "3b350c39", "6d672863"}
     names = releases | {f"{release}-cluster" for release in releases - {"78f5371", "21ac9a7"}}
-    assert set(ARCHIVES) == names | {f"{name}-snapshot" for name in names}
+    private = {f"{release}-private" for release in releases - {"78f5371", "21ac9a7", "cdfc4db0", "3b350c39"}}
+    assert set(ARCHIVES) == names | private | {f"{name}-snapshot" for name in names}
 
 
-@pytest.mark.parametrize("level, digest", [(1, "7e5abc47a5ec4f8d"), (3, "b0fbe99925a99b3e"), (4, "18bf3b7be51e7675")])
+@pytest.mark.parametrize("level, digest", [(1, "7e5abc47a5ec4f8d"), (3, "b0fbe99925a99b3e"), (4, "18bf3b7be51e7675"),
+                                           (5, "9078e3de00a2593e")])
 def test_the_recorded_types_of_a_released_level_never_change(level, digest):
     """tests/wire/released_types_test.cc compares the types with these files."""
     assert hashlib.sha256((CASES / "wire" / f"level-{level}.txt").read_bytes()).hexdigest().startswith(digest)
 
 
 @pytest.mark.keeps_files
-@pytest.mark.parametrize("archive", [name for name in ARCHIVES if name not in CLUSTERS])
+@pytest.mark.parametrize("archive", [name for name in ARCHIVES if name not in CLUSTERS + PRIVATE_QUEUES])
 def test_a_released_state_directory_opens_whole(run, archive):
     unpack(run, archive)
     key = (run.config / "gpl" / "cluster.key").read_text()
@@ -38,6 +42,13 @@ def test_a_released_state_directory_opens_whole(run, archive):
     worker.end()
 
 
+@pytest.mark.keeps_files
+@pytest.mark.parametrize("archive", PRIVATE_QUEUES)
+def test_a_released_private_queue_opens_whole(run, archive):
+    unpack(run, archive)
+    check_private_queue(run)
+
+
 @pytest.mark.parametrize("archive", CLUSTERS)
 def test_a_released_cluster_opens_whole(gpl, archive):
     with released_cluster.lab(gpl) as everyone:
@@ -45,14 +56,17 @@ def test_a_released_cluster_opens_whole(gpl, archive):
         released_cluster.check(everyone)
         if not archive.startswith("cdfc4db0"):
             released_cluster.check_level_4(everyone)
+        if archive.startswith("6d672863"):
+            released_cluster.check_level_5(everyone)
 
 
 @pytest.mark.keeps_files
-def test_the_public_surface_only_grows(run):
+def test_the_public_surface_changes_only_as_the_changelog_says(run):
     recorded = surface.recorded()
     found = surface.use(run, recorded)
-    lost = surface.not_in(recorded, found)
-    assert not lost, "these recorded entries no longer work:\n" + "\n".join(lost)
+    lost = set(surface.not_in(recorded, found))
+    intended = recorded & surface.intended_differences()
+    assert lost == intended, "the recorded entries that no longer work differ from those that the changelog names"
     # A machine with other devices has other values.
     new = [entry for entry in surface.not_in(found, recorded) if not entry.startswith("value ")]
     # The option table declares these. They must be recorded by the time of a release, which renames this file.
