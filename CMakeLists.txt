@@ -57,7 +57,8 @@ include(cmake/python_package.cmake)
 include(cmake/service_templates.cmake)
 include(cmake/web_assets.cmake)
 
-# Hashes, keys, compression, XML and HTTP, from static libraries: the binary is to need none.
+# Unicode, hashes, keys, compression, XML and HTTP come from static libraries, so the binary needs none.
+target_link_libraries(gpl_core PUBLIC ${UTF8PROC})
 target_link_libraries(gpl_artifact PUBLIC ${SODIUM} ${ZSTD})
 target_link_libraries(gpl_auth PUBLIC ${SODIUM})
 target_link_libraries(gpl_probe PUBLIC ${PUGIXML} ${SODIUM})

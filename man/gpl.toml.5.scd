@@ -32,7 +32,7 @@ line and the closest known key. For size limits, see LIMITS in *gpl*(1).
 
 *forward_env* = [_GLOB_, ...]
 	Variables to copy from the submitter's environment to every job. \* matches any
-	characters, ? matches one, and a glob must match the whole name. SLURM\_\*, OMPI\_\*
+	characters, ? matches one, [a-z] one of a set, and a glob must match the whole name. SLURM\_\*, OMPI\_\*
 	and PMI\_\* are never forwarded, because a launcher in the job would mistake them for
 	its own batch system's. Use *--env* to set those. A worker also passes its own matching
 	variables to every job that it runs. Default: none.

@@ -49,7 +49,8 @@ install_chart_js() {
 prepare_homebrew_build() (
   set -e
   command -v brew >/dev/null || { echo "scripts/build: on macOS, install Homebrew first: https://brew.sh" >&2; exit 1; }
-  need_formulae cmake ninja scdoc asio cli11 tomlplusplus nlohmann-json msgpack-cxx xxhash libsodium zstd pugixml
+  need_formulae cmake ninja scdoc asio cli11 tomlplusplus nlohmann-json msgpack-cxx xxhash libsodium zstd pugixml \
+    utf8proc utf8cpp protozero
   mkdir -p "$1/include" "$1/lib"
   cd "$1" || exit
   [ -f lib/libhttp_parser.a ] || install_http_parser

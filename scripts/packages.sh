@@ -4,8 +4,8 @@
 package_installer=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)/install-packages
 
 header_library_packages=(libasio-dev libcli11-dev libtomlplusplus-dev nlohmann-json3-dev libmsgpack-cxx-dev
-  libxxhash-dev)
-static_library_packages=(libsodium-dev libzstd-dev libpugixml-dev libhttp-parser-dev)
+  libxxhash-dev libprotozero-dev libutfcpp-dev)
+static_library_packages=(libsodium-dev libzstd-dev libpugixml-dev libhttp-parser-dev libutf8proc-dev)
 
 # build_packages PRESET...: prints the packages that these presets of scripts/build need, one on each line.
 build_packages() {

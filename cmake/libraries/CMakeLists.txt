@@ -26,4 +26,7 @@ add_library(pugixml STATIC "${SOURCES}/pugixml/src/pugixml.cpp")
 add_library(http_parser STATIC "${SOURCES}/http-parser/http_parser.c")
 target_compile_definitions(http_parser PRIVATE HTTP_PARSER_STRICT=0)  # as in Debian's library
 
-install(TARGETS sodium zstd pugixml http_parser ARCHIVE DESTINATION lib)
+add_library(utf8proc STATIC "${SOURCES}/utf8proc/utf8proc.c")
+target_compile_definitions(utf8proc PRIVATE UTF8PROC_STATIC)
+
+install(TARGETS sodium zstd pugixml http_parser utf8proc ARCHIVE DESTINATION lib)

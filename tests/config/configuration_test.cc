@@ -217,7 +217,7 @@ TEST_CASE("a glob matches a whole name") {
   CHECK(matches("*_KEY", "A_KEY_KEY"));
   CHECK(matches("A*B*C", "AxBxBxC"));
   CHECK(matches("A?C", "ABC"));
-  CHECK(matches("[x]", "[x]"));
+  CHECK(matches("GPU_[0-3]", "GPU_2"));
   CHECK(!matches("HF_*", "XHF_TOKEN"));
   CHECK(!matches("HF", "HF_TOKEN"));
   CHECK(!matches("A?C", "AC"));

@@ -8,7 +8,7 @@
 #include <cstring>
 
 #include "gpl/core/text.h"
-#include "probe/python/elf_dependencies.h"
+#include "gpl/probe/elf_file.h"
 #include "probe/python/package_contents.h"
 #include "python_tree.h"
 
@@ -60,12 +60,12 @@ TEST_CASE("the toolkit's version is in the soname of the CUDA runtime, cuBLAS or
 }
 
 TEST_CASE("a real program's dependencies are read, and a damaged file is harmless") {
-  CHECK(std::ranges::count(elf_dependencies("/bin/sh"), "libc.so.6") == 1);
+  CHECK(std::ranges::count(ElfFile("/bin/sh").dependencies(), "libc.so.6") == 1);
   const test::PythonTree tree;
   CHECK(rc::check("any damage", [&](std::size_t at, char byte, std::size_t length) {
     std::string bytes = library_needing({"libcudart.so.12"});
     bytes[at % bytes.size()] = byte;
-    RC_ASSERT(elf_dependencies(tree.write("a.so", bytes.substr(0, length))).size() <= 8U);
+    RC_ASSERT(ElfFile(tree.write("a.so", bytes.substr(0, length))).dependencies().size() <= 8U);
   }));
 }
 

@@ -28,7 +28,8 @@ def build(tmp_path):
 def test_it_installs_the_missing_formulae_and_builds(build, tmp_path):
     assert build().returncode == 0
     assert (tmp_path / "calls").read_text().splitlines()[-4:] == [
-        "brew install --formula ninja scdoc asio cli11 tomlplusplus nlohmann-json msgpack-cxx xxhash libsodium pugixml",
+        "brew install --formula ninja scdoc asio cli11 tomlplusplus nlohmann-json msgpack-cxx xxhash libsodium pugixml "
+        "utf8proc utf8cpp protozero",
         "brew --prefix",
         f"cmake --preset release -DCMAKE_PREFIX_PATH={tmp_path}/build/libraries;/brew",
         "cmake --build --preset release"]

@@ -10,11 +10,11 @@
 namespace gpl {
 
 /// Converts a file's bytes to text with LF line ends and no byte-order marks. CRLF and CR end a
-/// line too. UTF-16 becomes UTF-8, and all other bytes are kept. Returns Code::invalid for UTF-32
-/// and for damaged UTF-16, with a message that completes the sentence "FILE ...".
+/// line too. UTF-16 with a byte-order mark becomes UTF-8, and all other bytes are kept. Returns
+/// Code::invalid for UTF-32 and for damaged UTF-16, with a message that completes "FILE ...".
 Result<std::string> decode_text(std::string bytes);
 
-/// Whether the bytes start with a UTF-16 byte-order mark, or with two ASCII characters in UTF-16.
+/// Whether the bytes start with a UTF-16 byte-order mark.
 bool is_utf16(std::string_view bytes);
 
 /// Splits decoded text into lines. The last line needs no line end.

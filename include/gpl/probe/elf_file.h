@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 #include "gpl/core/environment.h"
 #include "gpl/posix/file.h"
 
@@ -19,6 +20,8 @@ class ElfFile {
   std::string interpreter() const;
   /// The linker's hash of the program, or "".
   std::string build_id() const;
+  /// The libraries that the file needs (DT_NEEDED), such as "libcudart.so.12".
+  std::vector<std::string> dependencies() const;
   /// The CUDA release and the targets of the embedded GPU code.
   std::optional<FrameworkBuild> cuda_build() const;
 
@@ -31,6 +34,7 @@ class ElfFile {
   std::string start_of(std::string_view section) const;
 
   posix::Fd file_;
+  std::string header_;
   std::string sections_;
   std::string names_;
 };

@@ -1,28 +1,12 @@
 // Measures, cuts, wraps and styles text for a terminal.
 #include <algorithm>
-#include <cstdint>
 #include <utility>
 
 #include "gpl/client/text_table.h"
+#include "gpl/core/utf8.h"
 
 namespace gpl::client {
 namespace {
-
-/// The main blocks of Unicode's UAX #11. wcwidth(3) needs locale files, which a static binary
-/// lacks.
-std::size_t code_point_width(std::uint32_t code) {
-  using Range = std::pair<std::uint32_t, std::uint32_t>;
-  static constexpr Range combining[] = {{0x300, 0x36f}, {0x200b, 0x200d}, {0xfe00, 0xfe0f}};
-  static constexpr Range wide[] = {{0x1100, 0x115f},   {0x2705, 0x2705},   {0x274c, 0x274c},
-                                   {0x2e80, 0xa4cf},   {0xac00, 0xd7a3},   {0xf900, 0xfaff},
-                                   {0xfe30, 0xfe6f},   {0xff01, 0xff60},   {0xffe0, 0xffe6},
-                                   {0x1f300, 0x1f64f}, {0x1f680, 0x1f6ff}, {0x1f900, 0x1faff},
-                                   {0x20000, 0x3fffd}};
-  const auto contains = [&](const Range& range) {
-    return range.first <= code && code <= range.second;
-  };
-  return std::ranges::any_of(combining, contains) ? 0 : std::ranges::any_of(wide, contains) ? 2 : 1;
-}
 
 /// A character or a style sequence.
 struct Glyph {
@@ -40,15 +24,9 @@ Glyph take_glyph(std::string_view& text) {
     if (const std::size_t end = text.find_first_not_of("0123456789;", 2);
         end != text.npos && text[end] == 'm')
       return {take(end + 1), 0, true};
-  const auto byte = [&](std::size_t at) -> std::uint32_t {
-    return static_cast<unsigned char>(text[at]);
-  };
-  if (byte(0) < 0x80) return {take(1), 1};
-  std::size_t size = 1;
-  while (size < std::min<std::size_t>(text.size(), 4) && (byte(size) & 0xc0U) == 0x80) ++size;
-  std::uint32_t code = byte(0) & (0x7fU >> size);
-  for (std::size_t i = 1; i < size; ++i) code = code << 6U | (byte(i) & 0x3fU);
-  return {take(size), code_point_width(code)};
+  if (static_cast<unsigned char>(text.front()) < 0x80) return {take(1), 1};
+  const auto [bytes, code] = first_character(text);
+  return {take(bytes.size()), code ? column_count(*code) : 1};
 }
 
 }  // namespace

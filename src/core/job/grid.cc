@@ -5,6 +5,7 @@
 #include <map>
 
 #include "gpl/core/text.h"
+#include "gpl/core/utf8.h"
 
 namespace gpl {
 namespace {
@@ -204,8 +205,7 @@ std::string format_values(const GridValues& values) {
   std::string line;
   for (const auto& [name, text] : values) {
     if (line.size() > max_line_bytes) return line + " ...";
-    std::size_t end = std::min(text.size(), max_value_bytes);
-    while (end > 0 && (static_cast<unsigned char>(text[end]) & 0xc0U) == 0x80U) --end;
+    const std::size_t end = utf8_prefix(text, max_value_bytes).size();
     if (!line.empty()) line += ' ';
     line += printable(name + "=" +
                       shell_words({end < text.size() ? text.substr(0, end) + "..." : text}));

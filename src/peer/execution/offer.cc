@@ -10,6 +10,7 @@
 
 #include "gpl/core/command.h"
 #include "gpl/core/text.h"
+#include "gpl/core/utf8.h"
 #include "gpl/posix/mount_namespace.h"
 #include "gpl/probe/emulators.h"
 #include "gpl/probe/machine.h"
@@ -142,10 +143,7 @@ PeerOffer with_fewer_environments(const PeerOffer& offer) {
 
 void cut_words(std::string& words) {
   if (words.size() <= most_words_when_cut) return;
-  std::size_t end = most_words_when_cut;
-  // Not within a letter of UTF-8.
-  while (end > 0 && (static_cast<unsigned char>(words[end]) & 0xc0) == 0x80) --end;
-  words.resize(end);
+  words.resize(utf8_prefix(words, most_words_when_cut).size());
   words += "...";
 }
 

@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 #include <algorithm>
+#include <map>
 #include <set>
 #include "gpl/core/text.h"
 
@@ -22,9 +23,10 @@ std::uint64_t little_endian_at(std::string_view bytes, std::size_t offset, std::
 }  // namespace
 
 ElfFile::ElfFile(const std::string& path)
-    : file_(::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC)) {
+    : file_(::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC)) {
   const std::string header = read(0, elf_header_bytes);
   if (!header.starts_with("\177ELF\2\1")) return;
+  header_ = header;
   const std::uint64_t count = little_endian_at(header, 60, 2);
   const std::uint64_t names_index = little_endian_at(header, 62, 2);
   sections_ = read(little_endian_at(header, 40, 8), count * elf_header_bytes);
@@ -58,6 +60,38 @@ std::string ElfFile::interpreter() const {
 }
 
 std::string ElfFile::build_id() const { return start_of(".note.gnu.build-id"); }
+
+/// The loader reads segments, so a library need not have sections.
+std::vector<std::string> ElfFile::dependencies() const {
+  constexpr std::size_t segment_bytes = 56, entry_bytes = 16, max_name_bytes = 256;
+  constexpr std::uint64_t load = 1, dynamic = 2, needed = 1, string_table = 5;
+  const std::string segments =
+      read(little_endian_at(header_, 32, 8), little_endian_at(header_, 56, 2) * segment_bytes);
+  std::string entries;
+  std::map<std::uint64_t, std::uint64_t, std::greater<>> offsets;  // by address
+  for (std::size_t at = 0; at < segments.size(); at += segment_bytes) {
+    const std::uint64_t type = little_endian_at(segments, at, 4);
+    const std::uint64_t offset = little_endian_at(segments, at + 8, 8);
+    if (type == load) offsets[little_endian_at(segments, at + 16, 8)] = offset;
+    if (type == dynamic)
+      entries = read(offset, std::min<std::uint64_t>(little_endian_at(segments, at + 32, 8),
+                                                     max_section_start_bytes));
+  }
+  std::multimap<std::uint64_t, std::uint64_t> values;  // by tag
+  for (std::size_t at = 0; little_endian_at(entries, at, 8) != 0; at += entry_bytes)
+    values.emplace(little_endian_at(entries, at, 8), little_endian_at(entries, at + 8, 8));
+  const auto strings = values.find(string_table);
+  const auto holder =
+      strings == values.end() ? offsets.end() : offsets.lower_bound(strings->second);
+  std::vector<std::string> names;
+  for (const auto& [tag, value] : values) {
+    if (tag != needed || holder == offsets.end()) continue;
+    const std::string name =
+        read(holder->second + (strings->second - holder->first) + value, max_name_bytes);
+    names.push_back(name.substr(0, name.find('\0')));
+  }
+  return names;
+}
 
 /// The section is a series of containers. Each has a header, and an entry for each target.
 std::optional<FrameworkBuild> ElfFile::cuda_build() const {

@@ -5,7 +5,7 @@
 #include <set>
 
 #include "gpl/core/text.h"
-#include "probe/python/elf_dependencies.h"
+#include "gpl/probe/elf_file.h"
 
 namespace gpl::probe {
 namespace {
@@ -52,7 +52,7 @@ std::string linked_toolkit_version(const SystemRoot& root, const std::string& fo
   for (const LibraryRow& row : library_rows) {
     if (row.framework != framework || row.kind != kind) continue;
     for (const std::string& soname :
-         elf_dependencies(root.on_disk(folder + "/" + std::string(row.path)))) {
+         ElfFile(root.on_disk(folder + "/" + std::string(row.path))).dependencies()) {
       const std::size_t at = soname.find(ending);
       if (at == std::string::npos || !has_toolkit_version(soname, kind)) continue;
       const std::string_view rest = std::string_view(soname).substr(at + ending.size());

@@ -2,10 +2,12 @@
 #include <algorithm>
 #include <array>
 #include <bit>
-#include <cstdio>
+#include <charconv>
 #include <map>
+#include <protozero/pbf_reader.hpp>
 #include <utility>
 
+#include "gpl/core/bytes.h"
 #include "gpl/core/text.h"
 #include "views/readers/metric_series.h"
 #include "views/readers/metrics_formats.h"
@@ -17,13 +19,6 @@ constexpr std::uint64_t event_block_bytes = 1U << 20U;
 constexpr std::uint64_t event_checksum_bytes = 4;
 constexpr std::uint64_t max_event_records = 20'000'000;
 constexpr std::size_t max_event_tag_bytes = 1024;
-
-std::uint64_t little_endian_number(std::string_view bytes) {
-  std::uint64_t number = 0;
-  for (std::size_t i = bytes.size(); i-- > 0;)
-    number = number << 8U | static_cast<unsigned char>(bytes[i]);
-  return number;
-}
 
 /// Whether the bytes end with the masked CRC-32C of the others.
 bool has_event_checksum(std::string_view bytes) {
@@ -40,100 +35,71 @@ bool has_event_checksum(std::string_view bytes) {
   std::uint32_t crc = ~0U;
   for (const char c : bytes.substr(0, size))
     crc = table[(crc ^ static_cast<unsigned char>(c)) & 0xffU] ^ (crc >> 8U);
-  return std::rotr(~crc, 15) + 0xa282ead8U == little_endian_number(bytes.substr(size));
+  return std::rotr(~crc, 15) + 0xa282ead8U == read_u32(bytes, size);
 }
 
-/// Iterates over the fields of a Protocol Buffers message. It stops at the first invalid one.
-class ProtoFields {
- public:
-  explicit ProtoFields(std::string_view message) : rest_(message) {}
+using protozero::pbf_wire_type;
 
-  /// Moves to the next field with this number.
-  bool find(std::uint64_t number) {
-    while (const std::optional<std::uint64_t> key = take_varint()) {
-      const std::uint64_t type = *key & 7U;
-      const std::optional<std::uint64_t> value = type == 0 || type == 2 ? take_varint()
-                                                 : type == 1            ? 8
-                                                 : type == 5 ? std::optional<std::uint64_t>(4)
-                                                             : std::nullopt;
-      if (!value || (type != 0 && *value > rest_.size())) return false;
-      varint = type == 0 ? *value : 0;
-      bytes = rest_.substr(0, type == 0 ? 0 : *value);
-      rest_.remove_prefix(bytes.size());
-      if (*key >> 3U == number) return true;
-    }
-    return false;
-  }
-
-  std::uint64_t varint = 0;
-  std::string_view bytes;  ///< of a field of any other type
-
- private:
-  std::optional<std::uint64_t> take_varint() {
-    std::uint64_t number = 0;
-    for (unsigned shift = 0; shift < 64 && !rest_.empty(); shift += 7) {
-      const auto byte = static_cast<unsigned char>(rest_.front());
-      rest_.remove_prefix(1);
-      number |= std::uint64_t{byte & 0x7fU} << shift;
-      if (byte < 0x80U) return number;
-    }
-    return std::nullopt;
-  }
-
-  std::string_view rest_;
-};
-
-std::string_view proto_bytes(std::string_view message, std::uint64_t number) {
-  ProtoFields fields(message);
-  return fields.find(number) ? fields.bytes : "";
+/// Returns an empty message if the field is absent.
+protozero::data_view proto_bytes(protozero::data_view message, std::uint32_t number) {
+  protozero::pbf_reader fields(message);
+  return fields.next(number, pbf_wire_type::length_delimited) ? fields.get_view()
+                                                              : protozero::data_view();
 }
 
-std::uint64_t proto_varint(std::string_view message, std::uint64_t number) {
-  ProtoFields fields(message);
-  return fields.find(number) ? fields.varint : 0;
+std::int64_t proto_varint(protozero::data_view message, std::uint32_t number) {
+  protozero::pbf_reader fields(message);
+  return fields.next(number, pbf_wire_type::varint) ? fields.get_int64() : 0;
+}
+
+std::string format_real(double number, bool is_float) {
+  std::array<char, 32> text = {};
+  return {text.data(), std::to_chars(text.data(), text.data() + text.size(), number,
+                                     std::chars_format::general, is_float ? 7 : 15)
+                           .ptr};
 }
 
 /// Returns the float or double of a Summary.Value, or nothing if it is not a scalar.
-std::optional<std::string> format_scalar(std::string_view value) {
-  constexpr std::uint64_t simple_value = 2, tensor_field = 8, metadata = 9;
-  constexpr std::uint64_t dtype = 1, shape = 2, content = 4, float_val = 5, double_val = 6;
-  std::string_view bytes = proto_bytes(value, simple_value);
-  if (bytes.empty()) {
-    const std::string_view plugin = proto_bytes(proto_bytes(proto_bytes(value, metadata), 1), 1);
-    const std::string_view tensor = proto_bytes(value, tensor_field);
-    const std::uint64_t type = proto_varint(tensor, dtype);  // 1: float, 2: double
-    if ((!plugin.empty() && plugin != "scalars") || !proto_bytes(tensor, shape).empty() ||
-        (type != 1 && type != 2))
-      return std::nullopt;
-    bytes = proto_bytes(tensor, content);
-    if (bytes.empty()) bytes = proto_bytes(tensor, type == 1 ? float_val : double_val);
-  }
-  if (bytes.size() != sizeof(float) && bytes.size() != sizeof(double)) return std::nullopt;
-  const std::uint64_t bits = little_endian_number(bytes);
-  const bool is_float = bytes.size() == sizeof(float);
-  const double number = is_float ? std::bit_cast<float>(static_cast<std::uint32_t>(bits))
-                                 : std::bit_cast<double>(bits);
-  std::array<char, 32> text = {};
-  if (std::snprintf(text.data(), text.size(), "%.*g", is_float ? 7 : 15, number) <= 0)
+std::optional<std::string> format_scalar(protozero::data_view value) {
+  constexpr std::uint32_t simple_value = 2, tensor_field = 8, metadata = 9;
+  constexpr std::uint32_t dtype = 1, shape = 2, content = 4, float_val = 5, double_val = 6;
+  if (protozero::pbf_reader fields(value); fields.next(simple_value, pbf_wire_type::fixed32))
+    return format_real(fields.get_float(), true);
+  const protozero::data_view plugin = proto_bytes(proto_bytes(proto_bytes(value, metadata), 1), 1);
+  const protozero::data_view tensor = proto_bytes(value, tensor_field);
+  const std::int64_t type = proto_varint(tensor, dtype);  // 1: float, 2: double
+  if ((!plugin.empty() && plugin != "scalars") || !proto_bytes(tensor, shape).empty() ||
+      (type != 1 && type != 2))
     return std::nullopt;
-  return text.data();
+  protozero::data_view packed = proto_bytes(tensor, content);
+  if (packed.empty()) packed = proto_bytes(tensor, type == 1 ? float_val : double_val);
+  const std::string_view bytes(packed.data(), packed.size());
+  if (bytes.size() == sizeof(float))
+    return format_real(std::bit_cast<float>(static_cast<std::uint32_t>(read_u32(bytes, 0))), true);
+  if (bytes.size() != sizeof(double)) return std::nullopt;
+  return format_real(std::bit_cast<double>(read_u64(bytes, 0)), false);
 }
 
-void add_event(std::string_view event, MetricSeries& series) {
-  constexpr std::uint64_t step_field = 2, summary = 5, value = 1, tag_field = 1;
+/// Skips an event that is not a valid message.
+void add_event(std::string_view bytes, MetricSeries& series) try {
+  constexpr std::uint32_t step_field = 2, summary = 5, value_field = 1, tag_field = 1;
+  const protozero::data_view event(bytes.data(), bytes.size());
   std::vector<TableField> fields;
-  for (ProtoFields values(proto_bytes(event, summary)); values.find(value);) {
-    const std::string_view tag = proto_bytes(values.bytes, tag_field);
-    std::optional<std::string> text = format_scalar(values.bytes);
+  for (protozero::pbf_reader values(proto_bytes(event, summary));
+       values.next(value_field, pbf_wire_type::length_delimited);) {
+    const protozero::data_view value = values.get_view();
+    const protozero::data_view tag = proto_bytes(value, tag_field);
+    std::optional<std::string> text = format_scalar(value);
     if (!text || tag.empty() || tag.size() > max_event_tag_bytes) continue;
     if (fields.empty())
-      fields.push_back(
-          {series.number_of("step", true).value_or(0),
-           std::to_string(static_cast<std::int64_t>(proto_varint(event, step_field)))});
-    if (const auto number = series.number_of(tag, true))
+      fields.push_back({series.number_of("step", true).value_or(0),
+                        std::to_string(proto_varint(event, step_field))});
+    if (const auto number = series.number_of(std::string_view(tag.data(), tag.size()), true))
       fields.push_back({*number, *std::move(text)});
   }
   if (!fields.empty()) series.add_row(fields);
+} catch (const protozero::exception&) {
+  return;
 }
 
 }  // namespace
@@ -166,7 +132,7 @@ Result<MetricsReading> read_event_metrics(const MetricsSource& source, std::uint
     const Result<std::string_view> header = read(offset, event_header_bytes);
     if (!header.ok()) return header.error();
     if (!is_event_header(header.value())) return damaged();
-    const std::uint64_t size = little_endian_number(header.value().substr(0, 8));
+    const std::uint64_t size = read_u64(header.value(), 0);
     if (size > source.size_bytes - offset - frame_bytes) break;
     // Larger events hold images or graphs.
     if (size + event_checksum_bytes <= event_block_bytes) {

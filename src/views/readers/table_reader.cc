@@ -57,7 +57,7 @@ Result<Table> read_table(std::string bytes, const TableOptions& options, const R
   const std::string_view text = decoded.value();
   if (const std::size_t at = text.find('\0'); at != std::string_view::npos)
     return table_error(static_cast<std::size_t>(std::ranges::count(text.substr(0, at), '\n')) + 1,
-                       "has a NUL byte, so the file is not CSV or JSON");
+                       "has a NUL byte, so the file is not CSV or JSON in UTF-8");
   const std::optional<std::size_t> start = find_json_start(text);
   return start ? read_json_table(text, *start, implied, sink) : read_csv_table(text, implied, sink);
 }
