@@ -45,10 +45,15 @@ several tasks of an array created the same path with different content, one vers
 downloaded and the other tasks are reported. *--per-task* downloads all versions.
 The same applies to the nodes of one task.
 
-A local file that changed after the job was submitted is not overwritten. The job's
-version is saved beside it as _NAME.gpl-JOB_, and the exit code is 1. A file that was
-downloaded earlier, even while the job was running, counts as unchanged. Each file is
-replaced atomically, unless *--in-place* extends it.
+A local file is replaced only if the job received it, or if *gpl* downloaded it and you have not
+changed it since. It is replaced atomically, unless *--in-place* extends it. Otherwise both versions
+are kept, and a message names them:
+
+- A file that changed after the job was submitted keeps its name. The job's version is saved as
+  _NAME.gpl-JOB_, and the exit code is 1.
+- A file that the job never had, such as one that git ignores, is renamed to
+  _NAME_*.gpl-*_JOB_*-local*, unless it is empty. So is any file that *gpl* cannot identify, for
+  example because the job's source has expired.
 
 After the loss of a machine, the cluster may have only an older version of a file that was
 downloaded from the running job, such as that of a checkpoint. *--follow* and *--in-place* then
@@ -92,8 +97,8 @@ only if a _PATTERN_ names it. OUTPUT FILES in *gpl-run*(1) has both rules.
 	Restore the submitted directory instead of the output files. See SOURCE.
 
 *--force*
-	Overwrite local files even if they changed after the job was submitted. See also PARENT
-	DIRECTORIES.
+	Overwrite local files even if the job never had them, or if they changed after it was
+	submitted. See also PARENT DIRECTORIES.
 
 *--follow-links*
 	Download through any symbolic link that leads out of the target directory.

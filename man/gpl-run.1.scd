@@ -1316,12 +1316,14 @@ dot selects the job's directory. A pattern without a match causes a warning, not
 For paths with ../, see PARENT DIRECTORIES in *gpl-get*(1).
 
 Each download atomically replaces the local file of the same relative path, with
-three exceptions that are all reported:
+these exceptions, which are all reported:
 
 - Changes to an existing git repository, and files that make git run programs, are left out
   unless your pattern names _.git_. See GIT REPOSITORIES in *gpl-get*(1).
 - If the local file changed while the job was queued or running, the job's version is
   saved beside it as _NAME.gpl-JOB_.
+- If the job never had the local file, and *gpl* did not download it, it is renamed to
+  _NAME_*.gpl-*_JOB_*-local* first.
 - If the path leads outside the current directory through a symbolic link that is not
   allowed, the file is not written. It remains available to *gpl get*.
 

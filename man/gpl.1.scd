@@ -240,7 +240,7 @@ scripts, TOML files, key files and ignore files:
 - Lines may end in LF, CRLF or CR. The last line needs no line end. In a file that has
   LF, a lone CR is kept as data.
 - A byte-order mark is dropped.
-- UTF-16 is converted to UTF-8. UTF-32 is refused. All other bytes are kept.
+- UTF-16 with a byte-order mark is converted to UTF-8. UTF-32 is refused. All other bytes are kept.
 
 In a git repository, git itself reads _.gitignore_, and understands neither UTF-16 nor CR
 line ends.
@@ -481,7 +481,8 @@ Search for absolute paths
 
 Reserved names
 	_.gpl-parent-N_ and _.gpl-former-path_ in the current directory are not staged. An output
-	file or directory named _.gpl-parent-N_ gets a random suffix.
+	file or directory named _.gpl-parent-N_ gets a random suffix. A file that a download has renamed
+	to _NAME_*.gpl-*_JOB_*-local* is staged only if an option names it.
 
 Files uploaded for a cluster job
 	4,000,000 files and directories. Their listing may take 512 MiB, which also limits
@@ -860,8 +861,8 @@ signature. It uses zig 0.17 from PATH, or installs the package *ziglang* from Py
 cache. *scripts/test macos* builds with warnings as errors, and inspects the Mach-O
 header, the signature and the packages.
 
-The first build compiles libsodium, zstd, pugixml and http-parser from Debian's source
-packages into build-macos/libraries. If apt's mirror lacks the newest source of a library,
+The first build compiles libsodium, zstd, pugixml, http-parser and utf8proc from Debian's
+source packages into build-macos/libraries. If apt's mirror lacks the newest source of a library,
 the build uses an older one and warns each time. Do not distribute that binary. Delete the
 directory to try again.
 

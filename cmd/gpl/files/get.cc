@@ -51,8 +51,8 @@ constexpr OptionRow get_rows[] = {
     {"source", Kind::flag, "",
      "Options:", "restore the submitted directory instead, by default into job-N-source"},
     {"force", Kind::flag, "", "Options:",
-     "overwrite local files that changed after the job was submitted. By default the job's version "
-     "is saved beside yours, as in model.pt.gpl-12 for job 12"},
+     "overwrite local files that the job never had, or that changed after it was submitted. By "
+     "default both versions are kept"},
     follow_links_row,
     everyone_row,
     {"local", Kind::flag, "",
@@ -181,6 +181,7 @@ class Getting {
     artifact::Sparing sparing = client::sparing_of(
         job, options_.has("force") ? Instant{std::numeric_limits<std::int64_t>::max()} : taken_at);
     if (is_source()) sparing.suffix += "-source";
+    sparing.replaces_unknown = options_.has("force");
     sparing.parents = parents;
     sparing.is_provisional = runs;
     sparing.extends = extends();
@@ -248,6 +249,7 @@ class Getting {
           ". Use --force to overwrite the local file");
     for (const std::string& message : client::limit_conflicts(std::move(conflicts)))
       fail({Code::busy, message});
+    client::report_moved_aside(delivered.value().moved_aside, client::Voice(quiet()));
     client::report_withheld(delivered.value().withheld, job.name, client::Voice(quiet()),
                             is_source(), sparing.parents.creates);
     if (sparing.parents.creates) client::record_parent_downloads(delivered.value().done);

@@ -1,7 +1,9 @@
 #pragma once
 
+#include <functional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "gpl/artifact/destination_links.h"
@@ -36,6 +38,7 @@ struct Delivered {
   std::vector<Undelivered> failed;
   std::vector<std::pair<std::string, std::string>> spared = {};  ///< paths, and what is beside them
   std::vector<Withheld> withheld = {};
+  std::vector<std::string> moved_aside = {};  ///< the new paths of local files: see Sparing
 };
 
 /// The settings of a WriteGate.
@@ -63,7 +66,7 @@ inline std::string download_stamp(const struct stat& status) {
 }
 
 /// A file that was changed since then is not replaced by another content: that gets its name and
-/// `suffix`.
+/// `suffix`. An older file that the job never had is moved aside.
 struct Sparing {
   Instant since;
   std::string suffix;  ///< "": all is replaced
@@ -83,12 +86,24 @@ struct Sparing {
   Instant keeps_newer_since = since;
   GateRules gate = {};
   ParentRules parents = {};
+  bool replaces_unknown = false;  ///< nothing is moved aside
+  /// Whether the job received this file below `directory`, or gpl delivered it. Without the
+  /// function, nothing is moved aside.
+  std::function<bool(const std::string& directory, const Entry& local)> is_known = {};
 
   /// Whether the local file at `path` counts as changed by the user.
   bool protects(const std::string& path, const Entry& local) const;
 };
 
-/// Whether both paths are regular files with the same bytes.
+/// Gives the file `path` in the open `directory` the second name `path + suffix`, followed by a
+/// number if that name is taken. Renames it where hard links are impossible. Returns the new path.
+Result<std::string> set_aside(int directory, const std::string& path, const std::string& suffix);
+
+/// Whether a download has moved a local file to this name. Such a file is never staged, because no
+/// ignore rule for its former name covers it.
+bool is_moved_aside(std::string_view name);
+
+/// Whether both paths are regular files with the same bytes, or links with the same target.
 bool has_same_content(const std::string& one, const std::string& other);
 
 /// Writes `entries`, files and links of the folder `from`, to the same paths below the folder `to`,

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "gpl/artifact/entry.h"
+#include "gpl/core/id.h"
 
 namespace gpl::client {
 
@@ -13,15 +14,19 @@ namespace gpl::client {
 void record_delivered(const std::string& target, const std::vector<artifact::Entry>& files,
                       bool are_unfinished = false);
 
+/// Remembers in the same record that a local run has received these files, as they were staged.
+void record_received(JobId run, const std::vector<artifact::Entry>& staged);
+
 /// The recorded files that have not changed since. The first query reads the record.
 class DeliveredFiles {
  public:
-  bool contains(const artifact::Entry& file) { return has(file, false) || has(file, true); }
+  bool contains(const artifact::Entry& file) { return has(file, "") || has(file, "-"); }
   /// Whether it came from an array task that had not succeeded.
-  bool is_unfinished(const artifact::Entry& file) { return has(file, true) && !has(file, false); }
+  bool is_unfinished(const artifact::Entry& file) { return has(file, "-") && !has(file, ""); }
+  bool was_received(JobId run, const artifact::Entry& file);
 
  private:
-  bool has(const artifact::Entry& file, bool unfinished);
+  bool has(const artifact::Entry& file, const std::string& kind);
 
   std::optional<std::vector<std::uint64_t>> keys_;
 };

@@ -14,7 +14,6 @@ namespace gpl::client {
 /// missing or differs from the run's manifest is not copied, and is returned as failed.
 Result<artifact::Delivered> deliver_kept_run(const KeptRun& run,
                                              const std::vector<artifact::Entry>& wanted,
-                                             const std::string& target,
-                                             const artifact::Sparing& sparing);
+                                             const std::string& target, artifact::Sparing sparing);
 
 }  // namespace gpl::client

@@ -85,6 +85,8 @@ void report_withheld(const std::vector<artifact::Withheld>& files, const std::st
 /// Prints how to download the environments that the job has built.
 void report_environments(const std::set<std::string>& roots, const std::string& selector,
                          const Voice& voice);
+/// Prints the local files that a download has renamed: Delivered::moved_aside.
+void report_moved_aside(const std::vector<std::string>& paths, const Voice& voice);
 std::string spared_words(const std::string& path, const std::string& beside);
 /// Both take a message for each file. If standard error is a terminal, one message replaces all but
 /// the first few. A log gets them all.

@@ -88,6 +88,7 @@ void add_level(Delivered part, std::size_t level, const std::string& prefix, Del
     all.failed.emplace_back(std::move(file)).entry.path.insert(0, prefix);
   for (const auto& [path, beside] : part.spared)
     all.spared.emplace_back(prefix + path, prefix + beside);
+  for (const std::string& path : part.moved_aside) all.moved_aside.push_back(prefix + path);
   for (Withheld& file : part.withheld) {
     file.pattern = relative_path(stored_path(level, file.pattern));
     all.withheld.emplace_back(std::move(file)).entry.path.insert(0, prefix);

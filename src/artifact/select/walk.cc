@@ -8,6 +8,7 @@
 #include <optional>
 #include <string_view>
 
+#include "gpl/artifact/delivery.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/core/user_text.h"
@@ -213,7 +214,7 @@ Status Walk::visit(const Folder& folder, Rules rules) {
   const std::size_t size = path_.size();
   for (const posix::FolderName& name : folder.names) {
     if (name.name == ".git" && !rules.with_git) continue;
-    if (name.name.starts_with(partial_prefix)) continue;
+    if (name.name.starts_with(partial_prefix) || is_moved_aside(name.name)) continue;
     stopped_ = !rules.all && entries.size() > entry_limit_;
     if (stopped_) break;
     if (size != 0) path_ += '/';

@@ -17,6 +17,7 @@
 #include "gpl/artifact/sync_batch.h"
 #include "gpl/artifact/upload_gate.h"
 #include "gpl/core/text.h"
+#include "gpl/core/utf8.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/fd.h"
@@ -28,6 +29,7 @@ namespace gpl::artifact {
 namespace {
 
 constexpr int folder_flags = O_RDONLY | O_DIRECTORY | O_CLOEXEC;
+constexpr std::string_view aside_suffix = "-local";
 
 // The folder `root`/`prefix`, whose last name is `name` in the folder `at`.
 int open_step(int root, const std::string& prefix, int at, const std::string& name) {
@@ -66,12 +68,19 @@ bool has_same_content_at(int folder, const std::string& path, int other_folder,
   constexpr std::size_t piece_bytes = std::size_t{1} << 20U;
   const posix::Fd one(::openat(folder, path.c_str(), flags));
   const posix::Fd other(::openat(other_folder, other_path.c_str(), flags));
+  if (!one.valid()) {
+    const std::string target = read_link(folder, path.c_str()).value_or("");
+    return !target.empty() && target == read_link(other_folder, other_path.c_str()).value_or("");
+  }
   for (;;) {
     const std::optional<std::string> piece = posix::read_bytes(one.get(), piece_bytes);
     if (!piece || piece != posix::read_bytes(other.get(), piece_bytes)) return false;
     if (piece->empty()) return true;
   }
 }
+
+/// What happens to the local file that has the path of a delivered one.
+enum class LocalFile { replaced, spared, moved_aside };
 
 class Delivery {
  public:
@@ -82,18 +91,45 @@ class Delivery {
         marks_links_(marks_links),
         copy_(nullptr) {}
 
-  bool would_undo_change(const Entry& entry, const Sparing& sparing) const {
+  LocalFile decide(const Entry& entry, const std::string& to, const Sparing& sparing) const {
     struct stat status;
-    if (::fstatat(to_.get(), entry.path.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0 ||
+    if (sparing.suffix.empty() ||
+        ::fstatat(to_.get(), entry.path.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0 ||
         S_ISDIR(status.st_mode))
-      return false;
+      return LocalFile::replaced;
     // The time of a link holds its mark, so it cannot be a provisional one.
-    if (S_ISLNK(status.st_mode) && entry.type == EntryType::symlink && is_downloaded_link(status))
-      return false;
-    Entry local = entry_of("", status);
+    const bool is_jobs_link = S_ISLNK(status.st_mode) && is_downloaded_link(status);
+    if (is_jobs_link && entry.type == EntryType::symlink) return LocalFile::replaced;
+    Entry local = entry_of(entry.path, status);
     local.ctime_ns = posix::ctime_ns(status);
-    return sparing.protects(entry.path, local) &&
-           !has_same_content_at(from_.get(), entry.path, to_.get(), entry.path);
+    const bool is_changed = sparing.protects(entry.path, local);
+    const bool is_replaceable =
+        !is_changed && (sparing.replaces_unknown || !sparing.is_known || is_jobs_link ||
+                        (local.type == EntryType::file && local.size_bytes == 0) ||
+                        local.mtime_ns == sparing.provisional(local.mtime_ns) ||
+                        std::ranges::binary_search(sparing.replaceable, entry.path) ||
+                        sparing.is_known(to, local));
+    if (is_replaceable || has_same_content_at(from_.get(), entry.path, to_.get(), entry.path))
+      return LocalFile::replaced;
+    return is_changed ? LocalFile::spared : LocalFile::moved_aside;
+  }
+
+  /// Adds the local file's new path to `moved`. The file keeps its name if the entry cannot be put.
+  Status put_beside_local(const Entry& entry, const std::string& suffix,
+                          std::vector<std::string>& moved) {
+    const posix::Fd parent = open_parent(to_.get(), entry.path);
+    if (!parent.valid()) return refuse_parent();
+    const std::string name = last_name(entry.path);
+    const Result<std::string> aside =
+        set_aside(parent.get(), name, suffix + std::string(aside_suffix));
+    if (!aside.ok())
+      return Error{aside.error().code, "would replace a local file: " + aside.error().message};
+    Status written = put(entry, "");
+    if (written.ok())
+      moved.push_back(entry.path + aside.value().substr(name.size()));
+    else if (::renameat(parent.get(), aside.value().c_str(), parent.get(), name.c_str()) == 0)
+      ::unlinkat(parent.get(), aside.value().c_str(), 0);  // a rename keeps both links of one file
+    return written;
   }
 
   void set_time(const std::string& path, std::int64_t mtime_ns) const {
@@ -170,9 +206,8 @@ class Delivery {
   // A name beside the last one, so that a reader never sees half a file.
   static std::string part_name(const std::string& name) {
     // APFS refuses a name that ends inside a UTF-8 sequence.
-    std::size_t size = std::min<std::size_t>(name.size(), 200);
-    while (size > 0 && (static_cast<unsigned char>(name[size]) & 0xC0U) == 0x80U) --size;
-    return std::string(partial_prefix) + std::to_string(::getpid()) + "-" + name.substr(0, size);
+    return std::string(partial_prefix) + std::to_string(::getpid()) + "-" +
+           std::string(utf8_prefix(name, 200));
   }
 
   static Status take_place(int parent, const std::string& part, const std::string& name) {
@@ -245,13 +280,16 @@ Result<Delivered> deliver_beneath(const std::string& from, const std::vector<Ent
   }
   Delivered delivered;
   for (const Entry& entry : entries) {
-    const bool spares = !sparing.suffix.empty() && delivery.would_undo_change(entry, sparing);
+    const LocalFile local = delivery.decide(entry, to, sparing);
+    const bool spares = local == LocalFile::spared;
     const auto prefix = sparing.extends && !spares ? delivery.find_prefix(entry, to) : std::nullopt;
     Status put = guard ? guard->claim(entry.path) : success();
     if (put.ok() && guard && spares) put = guard->claim(entry.path + sparing.suffix);
     if (put.ok())
       put = prefix ? delivery.extend(*prefix, entry)
-                   : delivery.put(entry, spares ? sparing.suffix : "");
+            : local == LocalFile::moved_aside
+                ? delivery.put_beside_local(entry, sparing.suffix, delivered.moved_aside)
+                : delivery.put(entry, spares ? sparing.suffix : "");
     if (put.ok()) {
       delivered.done.push_back(entry);
       if (!spares && sparing.is_provisional && entry.type != EntryType::symlink)
@@ -277,9 +315,32 @@ void add_below(const std::string& link, Delivered part, Delivered& all) {
     all.failed.emplace_back(std::move(each)).entry.path.insert(0, link + "/");
   for (const auto& [path, beside] : part.spared)
     all.spared.emplace_back(joined({link, path}, "/"), joined({link, beside}, "/"));
+  for (const std::string& path : part.moved_aside)
+    all.moved_aside.push_back(joined({link, path}, "/"));
 }
 
 }  // namespace
+
+Result<std::string> set_aside(int directory, const std::string& path, const std::string& suffix) {
+  std::string name = path + suffix;
+  for (int number = 2; posix::exists_at(directory, name).value_or(false); ++number)
+    name = path + suffix + std::to_string(number);
+  if (::linkat(directory, path.c_str(), directory, name.c_str(), 0) != 0 &&
+      (errno == EEXIST || ::renameat(directory, path.c_str(), directory, name.c_str()) != 0))
+    return posix::io_error("cannot rename it to " + printable(name));
+  return name;
+}
+
+bool is_moved_aside(std::string_view name) {
+  const auto remove_number = [&] {
+    name = name.substr(0, name.find_last_not_of("0123456789") + 1);
+  };
+  remove_number();
+  if (!name.ends_with(aside_suffix)) return false;
+  name.remove_suffix(aside_suffix.size());
+  remove_number();
+  return name.ends_with(".gpl-");
+}
 
 bool has_same_content(const std::string& one, const std::string& other) {
   return has_same_content_at(AT_FDCWD, one, AT_FDCWD, other);
@@ -335,6 +396,7 @@ Result<Delivered> deliver(const std::string& from, const std::vector<Entry>& ent
   std::ranges::move(rest.value().done, std::back_inserter(all.done));
   std::ranges::move(rest.value().failed, std::back_inserter(all.failed));
   std::ranges::move(rest.value().spared, std::back_inserter(all.spared));
+  std::ranges::move(rest.value().moved_aside, std::back_inserter(all.moved_aside));
   std::ranges::stable_sort(all.done, {}, &Entry::path);
   return all;
 }

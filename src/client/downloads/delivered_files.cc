@@ -24,8 +24,8 @@ std::string download_records() {
 }
 
 /// A file keeps its key when it is renamed.
-std::uint64_t delivered_key(const artifact::Entry& file, bool is_unfinished) {
-  std::string bytes = is_unfinished ? "-" : "";
+std::uint64_t delivered_key(const artifact::Entry& file, const std::string& kind) {
+  std::string bytes = kind;
   for (const std::uint64_t number :
        {file.inode, file.size_bytes, static_cast<std::uint64_t>(file.mtime_ns)})
     append_le(bytes, number, sizeof number);
@@ -45,16 +45,9 @@ std::vector<std::uint64_t> read_delivered_keys() {
   return keys;
 }
 
-}  // namespace
+std::string received_kind(JobId run) { return "L" + std::to_string(run.value); }
 
-void record_delivered(const std::string& target, const std::vector<artifact::Entry>& files,
-                      bool are_unfinished) {
-  std::string keys;
-  for (const artifact::Entry& file : files)
-    if (struct stat status{};
-        ::lstat((target + "/" + file.path).c_str(), &status) == 0 && S_ISREG(status.st_mode))
-      append_le(keys, delivered_key(artifact::entry_of("", status), are_unfinished),
-                delivered_key_bytes);
+void append_delivered_keys(const std::string& keys) {
   const std::string directory = keys.empty() ? "" : download_records();
   if (directory.empty() || !posix::make_folders(directory, 0700).ok()) return;
   const std::string path = directory + "/delivered";
@@ -64,9 +57,33 @@ void record_delivered(const std::string& target, const std::vector<artifact::Ent
     (void)std::rename(path.c_str(), (path + ".old").c_str());
 }
 
-bool DeliveredFiles::has(const artifact::Entry& file, bool unfinished) {
+}  // namespace
+
+void record_delivered(const std::string& target, const std::vector<artifact::Entry>& files,
+                      bool are_unfinished) {
+  std::string keys;
+  for (const artifact::Entry& file : files)
+    if (struct stat status{};
+        ::lstat((target + "/" + file.path).c_str(), &status) == 0 && S_ISREG(status.st_mode))
+      append_le(keys, delivered_key(artifact::entry_of("", status), are_unfinished ? "-" : ""),
+                delivered_key_bytes);
+  append_delivered_keys(keys);
+}
+
+void record_received(JobId run, const std::vector<artifact::Entry>& staged) {
+  std::string keys;
+  for (const artifact::Entry& file : staged)
+    append_le(keys, delivered_key(file, received_kind(run)), delivered_key_bytes);
+  append_delivered_keys(keys);
+}
+
+bool DeliveredFiles::was_received(JobId run, const artifact::Entry& file) {
+  return has(file, received_kind(run));
+}
+
+bool DeliveredFiles::has(const artifact::Entry& file, const std::string& kind) {
   if (!keys_) keys_ = read_delivered_keys();
-  return std::ranges::binary_search(*keys_, delivered_key(file, unfinished));
+  return std::ranges::binary_search(*keys_, delivered_key(file, kind));
 }
 
 }  // namespace gpl::client

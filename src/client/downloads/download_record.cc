@@ -7,7 +7,6 @@
 
 #include <bit>
 #include <cerrno>
-#include <cstdio>
 #include <filesystem>
 #include <set>
 #include <utility>
@@ -16,7 +15,6 @@
 #include "gpl/config/folders.h"
 #include "gpl/core/bytes.h"
 #include "gpl/core/text.h"
-#include "gpl/posix/error.h"
 
 namespace gpl::client {
 namespace {
@@ -110,14 +108,12 @@ Result<std::string> DownloadRecord::set_newer_aside(JobId job, const std::vector
   std::vector<std::string> names;
   for (const artifact::Entry& file : arrived) {
     if (!newer.contains(file.path)) continue;
-    const std::string first_choice = file.path + sparing.suffix + "-newer";
-    std::string& name = names.emplace_back(first_choice);
-    for (int number = 2; posix::exists_at(AT_FDCWD, root + name).value_or(false); ++number)
-      name = first_choice + std::to_string(number);
-    const std::string from = root + file.path;
-    const std::string to = root + name;
-    if (::link(from.c_str(), to.c_str()) != 0 && ::rename(from.c_str(), to.c_str()) != 0)
-      return posix::io_error("cannot keep the newer local copy of " + printable(file.path));
+    const Result<std::string> name =
+        artifact::set_aside(AT_FDCWD, root + file.path, sparing.suffix + "-newer");
+    if (!name.ok())
+      return Error{name.error().code, "cannot keep the newer local copy of " +
+                                          printable(file.path) + ": " + name.error().message};
+    names.push_back(name.value().substr(root.size()));
   }
   if (names.empty()) return std::string();
   return "the cluster has only an older version of " + counted(names.size(), "file") +

@@ -14,6 +14,7 @@
 
 #include "client/downloads/chunk_download.h"
 #include "client/downloads/download_record.h"
+#include "client/downloads/known_files.h"
 #include "client/downloads/landing.h"
 #include "client/downloads/piece_download.h"
 #include "client/downloads/replaced_downloads.h"
@@ -307,6 +308,7 @@ Result<artifact::Delivered> JobFiles::bring(const std::vector<artifact::Entry>& 
   for (const WantedFile& file : selection.files) files.push_back(entry_of(*file.listed, file.path));
   artifact::Sparing rules = sparing;
   allow_replacing_damaged(target, rules);
+  rules.is_known = known_to_job(session_, job_);
   std::map<std::string, std::string> notices;
   const auto write = [&](const artifact::DeliveryLevel& part) {
     Result<artifact::Delivered> written = bring_level(selection, part, shows_progress);

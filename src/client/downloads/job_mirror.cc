@@ -228,6 +228,7 @@ class JobMirror {
       warn_once(delivered.error().message);
       return false;
     }
+    report_moved_aside(delivered.value().moved_aside, voice_);
     std::map<std::string, std::string> problems;
     for (const artifact::Undelivered& failed : delivered.value().failed)
       problems[failed.entry.path] = failed.entry.path + " " + failed.reason;

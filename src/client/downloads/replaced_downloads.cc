@@ -22,7 +22,6 @@ std::string format_replaced(const ReplacedFiles& files) {
          (files.size() > 1 ? " and " + counted(files.size() - 1, "other file") : "");
 }
 
-/// Job 0 stands for files of unknown origin in the directories that gpl names.
 std::map<JobId, ReplacedFiles> find_replaced(const DownloadRecord& record,
                                              const ArrivedFiles& arrived) {
   const artifact::Sparing& sparing = arrived.sparing;
@@ -30,18 +29,16 @@ std::map<JobId, ReplacedFiles> find_replaced(const DownloadRecord& record,
   std::map<JobId, ReplacedFiles> by_job;
   for (const artifact::Entry& entry : arrived.entries) {
     const auto origin = record.origin_of(entry.path);
-    if (origin ? origin->job == arrived.job : !sparing.gate.has_task_directories) continue;
+    if (!origin || origin->job == arrived.job) continue;
     const std::string path = arrived.target + "/" + entry.path;
     struct stat status = {};
     if (::lstat(path.c_str(), &status) != 0 || !S_ISREG(status.st_mode)) continue;
     const artifact::Entry local = artifact::entry_of(entry.path, status);
     const auto& link = links.on_way_to(entry.path);
     if (sparing.protects(entry.path, local) || (link && !link->refusal.empty()) ||
-        (!origin && Instant{local.ctime_ns / 1'000'000} > sparing.since) ||
         artifact::has_same_content(path, arrived.from + "/" + entry.path))
       continue;
-    const DownloadRecord::Origin known = origin.value_or(DownloadRecord::Origin());
-    by_job[known.job][entry.path] = known;
+    by_job[origin->job][entry.path] = *origin;
   }
   return by_job;
 }
@@ -84,12 +81,6 @@ Status prepare_replacement(Session& session, const DownloadRecord& record,
   const std::string start = name_of_job(arrived.job) + " replaces ";
   for (auto& [job, files] : find_replaced(record, arrived)) {
     const std::string number = std::to_string(job.value);
-    if (job == JobId{}) {
-      notices[number] =
-          start + format_replaced(files) +
-          ". To download an earlier job's files again, run: gpl get JOB '**' --into DIR";
-      continue;
-    }
     std::size_t level = 0;
     const ReplacedFiles stored = take_still_stored(session, job, files, level);
     const std::string pattern = level == 0 ? "**" : relative_path(stored_path(level, ""));

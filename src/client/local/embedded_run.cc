@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/downloads/known_files.h"
 #include "client/environments/locked_python.h"
 #include "client/inputs/unstaged_data.h"
 #include "client/local/embedded_attempt.h"
@@ -395,11 +396,17 @@ Results settle(const RunFolders& runs, const RunFolders::Run& run, const Submiss
       return fail(made.error());
     Result<std::vector<artifact::Entry>> files = run.folder.files();
     if (!files.ok()) return fail(files.error());
+    std::vector<artifact::Entry> originals;
+    std::ranges::set_intersection(staged, files.value(), std::back_inserter(originals), {},
+                                  &artifact::Entry::path, &artifact::Entry::path);
+    record_received(run.job, originals);
     const auto bring = [&](const std::vector<artifact::Entry>& wanted) {
-      Result<artifact::Delivered> delivered = artifact::deliver_through_gate(
-          run.folder.files_path(), wanted, request.source, artifact::Handover::move,
+      artifact::Sparing sparing =
           sparing_for_out(run.job, local_name(run.job), taken_at, request.follows_links,
-                          spec.outputs, request.typed_outputs));
+                          spec.outputs, request.typed_outputs);
+      sparing.is_known = known_to_local_run(run.job);
+      Result<artifact::Delivered> delivered = artifact::deliver_through_gate(
+          run.folder.files_path(), wanted, request.source, artifact::Handover::move, sparing);
       if (delivered.ok()) record_delivered(request.source, delivered.value().done);
       return delivered;
     };

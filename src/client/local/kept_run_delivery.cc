@@ -8,6 +8,7 @@
 #include <set>
 #include <utility>
 
+#include "client/downloads/known_files.h"
 #include "gpl/artifact/file_hashes.h"
 #include "gpl/artifact/materialise.h"
 #include "gpl/artifact/write_gate.h"
@@ -50,8 +51,8 @@ Result<artifact::Delivered> deliver_checkpoint(const KeptRun& run,
 
 Result<artifact::Delivered> deliver_kept_run(const KeptRun& run,
                                              const std::vector<artifact::Entry>& wanted,
-                                             const std::string& target,
-                                             const artifact::Sparing& sparing) {
+                                             const std::string& target, artifact::Sparing sparing) {
+  sparing.is_known = known_to_local_run(run.job);
   const Result<posix::Fd> directory = posix::open_folder(run.files_path);
   const int files = directory.ok() ? directory.value().get() : -1;
   const std::string damaged =
@@ -99,9 +100,11 @@ Result<artifact::Delivered> deliver_kept_run(const KeptRun& run,
   record_delivered(target, delivered.value().done);
   Result<artifact::Delivered> unpacked = deliver_checkpoint(run, to_unpack, target, sparing);
   if (!unpacked.ok()) return unpacked;
+  record_delivered(target, unpacked.value().done);
   artifact::Delivered& total = delivered.value();
   std::ranges::move(unpacked.value().done, std::back_inserter(total.done));
   std::ranges::move(unpacked.value().spared, std::back_inserter(total.spared));
+  std::ranges::move(unpacked.value().moved_aside, std::back_inserter(total.moved_aside));
   std::ranges::move(unpacked.value().failed, std::back_inserter(total.failed));
   std::ranges::move(unpacked.value().withheld, std::back_inserter(total.withheld));
   std::ranges::move(failed, std::back_inserter(total.failed));

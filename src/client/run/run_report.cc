@@ -50,6 +50,7 @@ void wait_for_space(artifact::Delivered& delivered, const Bring& bring, const Vo
     for (artifact::Entry& done : more.value().done) delivered.done.push_back(std::move(done));
     for (auto& file : more.value().withheld) delivered.withheld.push_back(std::move(file));
     for (auto& spared : more.value().spared) delivered.spared.push_back(std::move(spared));
+    for (auto& path : more.value().moved_aside) delivered.moved_aside.push_back(std::move(path));
     for (artifact::Undelivered& failed : more.value().failed)
       delivered.failed.push_back(std::move(failed));
   }
@@ -170,6 +171,7 @@ Results bring_results(
   for (const auto& [path, beside] : delivered.value().spared)
     conflicts.push_back(spared_words(path, beside));
   for (const std::string& message : limit_conflicts(std::move(conflicts))) voice.complain(message);
+  report_moved_aside(delivered.value().moved_aside, voice);
   results.withheld = std::move(delivered.value().withheld);
   for (const artifact::Withheld& file : results.withheld) {
     results.kept.push_back(file.entry);
@@ -257,6 +259,17 @@ void report_environments(const std::set<std::string>& roots, const std::string& 
             (roots.size() > 1 ? " and " + counted(roots.size() - 1, "other environment") : "") +
             ". An environment is downloaded only if you name it: " +
             printable(shell_words({"gpl", "get", selector, pattern_argument(first)})));
+}
+
+void report_moved_aside(const std::vector<std::string>& paths, const Voice& voice) {
+  std::vector<std::string> messages;
+  messages.reserve(paths.size());
+  for (const std::string& path : paths)
+    messages.push_back("the job never had your " + printable(path.substr(0, path.rfind(".gpl-"))) +
+                       ", and wrote its own. Yours is now " + printable(path));
+  for (const std::string& message : limit_on_terminal(
+           std::move(messages), "were renamed. To list them, run: find . -name '*.gpl-*-local*'"))
+    voice.complain(message);
 }
 
 std::string spared_words(const std::string& path, const std::string& beside) {
