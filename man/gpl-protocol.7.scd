@@ -765,8 +765,8 @@ takes record@5, batch...@5)
 *71 ask queue* (jobs..., ended within?, details, from, estimates starts@5)
 	Level 4. Lists the unfinished tasks of _jobs_, and those that ended within the given
 	time. _Jobs_ has at most 100,000 ascending numbers; none stands for all. _From_ is a
-	queue cursor. The peer first applies the leader's whole log, and refuses if that takes
-	8 seconds. Response: queue page.
+	queue cursor. The peer first applies the leader's whole log, and refuses if no leader has
+	confirmed its state for 5 seconds. Response: queue page.
 
 *72 requeue job* (job, tasks?, holds)
 	Level 4. Only for those who may cancel the job. Proposes requeue. Response: done, or

@@ -155,7 +155,7 @@ A command takes at most 50,000 IDs.
 :  Lost with its machine.
 
 A listing includes every change that was acknowledged before the command started. If the
-cluster's leader does not confirm this within 8 seconds, the command exits with 1. So does
+cluster's leader does not confirm this within 5 seconds, the command exits with 1. So does
 an option or field that is not listed below. *--help* lists the long options.
 
 Every partition name is valid, and stands for all machines. The default is *main*. The

@@ -45,6 +45,10 @@ behind, or if only a bare majority of the voters is reachable. Only direct links
 voters count, not relayed ones. Without a leader, running jobs continue and no job starts. The
 summary then says how to recover.
 
+The status includes everything that an earlier command has reported, on any machine. If no
+leader confirms that within 5 seconds, *gpl status* shows what its peer knows, with a message.
+*gpl run* and *gpl wait* then wait for the leader, which has to record the job's end.
+
 A peer that has reached no leader since it started does not know the jobs. The overview then
 says so, and every list of jobs fails, including *--json* and *--quiet*.
 

@@ -695,8 +695,8 @@ SIGUSR1
 	or on a free port if that one is taken.
 
 *--detach*
-	Run in the background. The command returns once the peer is ready or has failed to
-	start. The default log is _peer.log_ in the state directory.
+	Run in the background. The command returns once the worker can take a job, or has failed
+	to start. Without a leader, it waits for 10 seconds at most. The default log is _peer.log_ in the state directory.
 
 *--log* _FILE_
 	Append the log to _FILE_ instead of standard error. At 8 MiB the log is renamed to

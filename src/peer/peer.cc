@@ -118,6 +118,7 @@ struct Peer::State {
   std::optional<NotificationInput> notifications;
 
   posix::Timer without_leader;  ///< it serves all the same
+  posix::Timer keeper_poll;
   posix::Timer last_words;
   posix::Timer returning_jobs;
   posix::Timer idle_check;
@@ -203,7 +204,7 @@ Status Peer::State::start() {
   return success();
 }
 
-/// Once the cluster knows what is lent here; without a majority of it, after a while all the same.
+/// The peer is ready when it can take a job. It reports its start after a while in any case.
 void Peer::State::tell_ready() {
   const ClusterState* state = cluster->replicated().state();
   if (is_ready || !cluster->replicated().is_ready() || !execution->lender().offered() ||
@@ -212,13 +213,17 @@ void Peer::State::tell_ready() {
   // A job that is submitted before the level rises has no umask, second copies or inputs.
   const bool awaits_level = (begin != Begin::resumed || state->peers().size() == 1) &&
                             state->feature_level() < supported_level(*state);
-  if (awaits_level || !execution->assignments().tell_worker().is_offer_recorded(*state)) {
+  const bool has_keeper = storage->attempts().complete();
+  if (awaits_level || !has_keeper ||
+      !execution->assignments().tell_worker().is_offer_recorded(*state)) {
+    if (!has_keeper) keeper_poll = local.loop.after(milliseconds(2), [this] { tell_ready(); });
     if (without_leader.pending()) return;
     without_leader = local.loop.after(serves_without_leader_after, [this] {
       if (is_ready) return;
-      local.note(
-          "this peer is not registered with the cluster yet: a majority of the voters is "
-          "unreachable");
+      local.note(storage->attempts().complete()
+                     ? "this peer is not registered with the cluster yet: a majority of the "
+                       "voters is unreachable"
+                     : "this peer cannot start jobs yet: its keeper has not responded");
       become_ready();
     });
     return;

@@ -70,8 +70,7 @@ def test_maintenance_starts_on_time_while_short_jobs_fill_the_gap(nodes):
     ok(admin, "peers", "reserve", "lab2", "--maintenance", "--from", "1h")
     unlimited = ana.submit(*here, "--", "true")
     assert ana("run", *here, "--time-limit", "50m", "--", "true").returncode == 0
-    # The short job holds the last CPU until the log has its end, which may be after `gpl run` has exited.
-    eventually(lambda: admin.job(unlimited)["reason"] == "reserved")
+    assert admin.job(unlimited)["reason"] == "reserved"
     assert "is due for maintenance" in text_of(ana, "status", running)
 
     ok(admin, "peers", "reserve", "lab2", "--maintenance", "--from", "5s")

@@ -282,8 +282,6 @@ def test_a_worker_continues_the_queue_while_a_job_runs(run):
     assert ok(run, "logs", earlier) == "earlier"
     assert json.loads(ok(run, "run", "--json", "--", "true"))["job"] == 3
     ok(run, "invite", "bob")
-    # `gpl run` can exit before the log has its job's end. On the leader, `gpl leave` refuses until then.
-    eventually(lambda: json.loads(ok(run, "peers", "--json"))["peers"][0]["cpus_held"] == 0)
     ok(run, "leave")
 
 

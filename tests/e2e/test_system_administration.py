@@ -41,17 +41,8 @@ def system(shared_system):
     shared_system.run("gpl cancel --wait 1-1000; find /var/lib/gpl/accounts/*/home -mindepth 1 -delete")
 
 
-def held_cpus(system):
-    return json.loads(system.output("gpl peers --json"))["peers"][0]["cpus_held"]
-
-
 def job(system, user, script, verb="run"):
-    before = held_cpus(system)
-    output = system.output(f"cd $(mktemp -d -p ~); gpl {verb} -- sh -c {shlex.quote(script)}", user).strip()
-    if verb == "run":
-        # `gpl run` can exit before the log has its job's end. `gpl data rm-home` refuses until then.
-        poll(lambda: held_cpus(system) <= before, "the record of the job's end")
-    return output
+    return system.output(f"cd $(mktemp -d -p ~); gpl {verb} -- sh -c {shlex.quote(script)}", user).strip()
 
 
 def start(system, user, script="true"):

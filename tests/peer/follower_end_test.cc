@@ -127,7 +127,7 @@ TEST_CASE("nothing is concluded before the keeper has told all that there is") {
   CHECK(scene.follower->finished());
 }
 
-TEST_CASE("an outcome is sent ahead of the log only when the output files are durable") {
+TEST_CASE("an outcome is sent only when the log has it") {
   Scene scene;
   const JobId job = scene.submit();
   const Fence fence = scene.run(job);
@@ -135,9 +135,10 @@ TEST_CASE("an outcome is sent ahead of the log only when the output files are du
   scene.attempts.take(
       wire::from_keeper::Ended{job, task0, {fence, Instant{2}, Exited{0}, Instant{3}}});
   scene.grew(fence, 0, 0, true);
-  CHECK(scene.answers.empty());
   scene.attempts.collected(fence);
   run_ready(*scene.loop);
+  CHECK(scene.answers.empty());
+  scene.end(job, fence, Exited{0}, 0);
   CHECK(scene.told<wire::JobEnded>().size() == 1);
 }
 

@@ -6,6 +6,7 @@
 
 #include "commands.h"
 #include "gpl/client/call_output.h"
+#include "gpl/client/current_queue.h"
 #include "gpl/client/grid_status.h"
 #include "gpl/client/job_resources.h"
 #include "gpl/client/job_search.h"
@@ -263,6 +264,15 @@ std::string status_fault(const ParsedOptions& options) {
   return both ? "--all cannot be combined with job arguments: " + shell_words(options.rest) : "";
 }
 
+int show_selected(client::Session& session, const Call& call) {
+  const ParsedOptions& options = call.options;
+  if (asks_for_state(options) || options.has("name") || options.has("since") ||
+      options.has("dir") || options.has("search"))
+    return show_some(session, call);
+  if (!options.rest.empty()) return show_jobs(session, options);
+  return options.has("all") ? show_all(session, options) : show_cluster(session, options);
+}
+
 int show_status(Call& call) {
   const ParsedOptions& options = call.options;
   Result<config::Folders> folders = own_folders();
@@ -277,12 +287,13 @@ int show_status(Call& call) {
         "submit'");
     return 1;
   }
-  if (asks_for_state(options) || options.has("name") || options.has("since") ||
-      options.has("dir") || options.has("search"))
-    return show_some(*session.value(), call);
-  if (!options.rest.empty()) return show_jobs(*session.value(), options);
-  return options.has("all") ? show_all(*session.value(), options)
-                            : show_cluster(*session.value(), options);
+  std::optional<bool> is_current;
+  const client::Asked check = client::check_queue(*session.value(), is_current);
+  const int code = show_selected(*session.value(), call);
+  if (code == 0 && session.value()->run_until([&] { return is_current.has_value(); }).ok() &&
+      is_current == false && session.value()->level() >= wire::AskQueue::added_in)
+    complain("no leader has confirmed this status, so it may be out of date");
+  return code;
 }
 
 }  // namespace

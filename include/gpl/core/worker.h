@@ -155,7 +155,7 @@ class Worker {
   /// Sets the resources that this machine offers. No task starts before the first call, because the
   /// keeper needs the offer for a job's name, devices and Python environment.
   void offers(PeerOffer offer);
-  /// Whether the state shows this peer as up, with its current offer.
+  /// Whether the state shows this peer as up, with its keeper's incarnation and its current offer.
   bool is_offer_recorded(const ClusterState& state);
   /// The peer leaves its cluster, or stays after all: it does not come back by itself.
   void leaves(bool leaving) { leaving_ = leaving; }

@@ -187,9 +187,6 @@ void RunCollector::take_report(Page page, wire::Answer& response) {
     if (run != page.end() && run->row.attempt.task == row.attempt.task)
       (run++)->row = std::move(row);
   for (; run != page.end(); ++run) run->row.metrics.problem = "the peer did not report this task";
-  // A listing can have a single job's outcome before the log does, as just after `gpl run`.
-  if (ComparedRun& only = page.front(); !only.is_task && !only.row.outcome)
-    only.row.outcome = only.job->outcome;
   read_values(page);
 }
 

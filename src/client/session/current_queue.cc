@@ -13,6 +13,13 @@ Result<wire::ClusterStatus> complete_cluster_status(Session& session) {
   return status;
 }
 
+Asked check_queue(Session& session, std::optional<bool>& is_current) {
+  // There is no job 0. The peer refuses unless a leader confirms its state.
+  return session.ask(wire::AskQueue{{JobId{}}}, [&is_current](wire::Answer&& response) {
+    is_current = std::holds_alternative<wire::QueuePage>(response);
+  });
+}
+
 Result<bool> await_current_queue(Session& session, std::optional<Duration> timeout) {
   if (session.level() < wire::AskQueue::added_in) return true;
   bool has_expired = false;
@@ -21,24 +28,17 @@ Result<bool> await_current_queue(Session& session, std::optional<Duration> timeo
   const posix::Timer notice = session.loop().after(seconds(3), [&] {
     session.voice().say("waiting for a leader to confirm the list of jobs. See 'gpl status'");
   });
-  // There is no job 0. The peer responds once it has applied all that the leader has committed,
-  // and refuses after several seconds.
-  const wire::AskQueue barrier{{JobId{}}};
-  for (bool had_leader = false;;) {
-    std::optional<bool> is_confirmed;
-    const Asked request = session.ask(barrier, [&](wire::Answer&& response) {
-      is_confirmed = std::holds_alternative<wire::QueuePage>(response);
-    });
-    if (Status waited = session.run_until([&] { return is_confirmed || has_expired; });
-        !waited.ok())
-      return waited.error();
-    if (is_confirmed == true || has_expired) return is_confirmed == true;
-    const auto status = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
-    if (!status.ok()) return status.error();
-    // A leader with distant voters never confirms in time. One that is cut off would be gone by
-    // now.
-    if (std::exchange(had_leader, !status.value().leader.empty()) && had_leader) return true;
+  while (!has_expired) {
+    std::optional<bool> is_current;
+    bool may_retry = false;
+    const Asked request = check_queue(session, is_current);
+    const posix::Timer pause = session.loop().after(milliseconds(200), [&] { may_retry = true; });
+    const Status waited = session.run_until(
+        [&] { return has_expired || (is_current.has_value() && (*is_current || may_retry)); });
+    if (!waited.ok()) return waited.error();
+    if (is_current == true) return true;
   }
+  return false;
 }
 
 }  // namespace gpl::client

@@ -175,7 +175,8 @@ const PeerOffer& Worker::offer_for_log(const ClusterState& state) {
 
 bool Worker::is_offer_recorded(const ClusterState& state) {
   const PeerRecord* record = state.find_peer(self_);
-  return offer_ && record != nullptr && !record->down_at && record->offer == offer_for_log(state);
+  return offer_ && record != nullptr && record->life == life_ && !record->down_at &&
+         record->offer == offer_for_log(state);
 }
 
 void Worker::joined_anew(std::uint64_t epoch) {
@@ -722,7 +723,7 @@ void Worker::end(Moment now, const Fence& fence, Known& known, StopKind kind) {
 void Worker::report_self(const WorkerView& view) {
   if (!offer_ || leaving_ || report_bytes_ > most_beside_offer_bytes) return;
   const PeerRecord* record = view.state.find_peer(self_);
-  if (record != nullptr && record->life == life_ && is_offer_recorded(view.state)) return;
+  if (is_offer_recorded(view.state)) return;
   // The ends from an earlier incarnation must be in the log before the new one is.
   if (is_saving_ && record != nullptr && record->life != life_) return;
   for (const auto& [fence, known] : known_) {

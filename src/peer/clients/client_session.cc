@@ -61,7 +61,47 @@ class RelayedAnswer : public AnsweringWith<SessionContext> {
   FarSessions::Number number_ = 0;
 };
 
+template <class... Requests>
+bool holds_any(const wire::Question& request) {
+  return (std::holds_alternative<Requests>(request) || ...);
+}
+
+/// Whether the response depends on what earlier commands have done to the replicated state. A
+/// request about a single job follows the ListJobs that has selected the job.
+bool needs_current_state(const wire::Question& request) {
+  using namespace wire;
+  return holds_any<ListJobs, AskQueue, AskCluster, AskExplanation, AskMembers, AskAuditTrail,
+                   AskTrustedMachines, AskUsage, AskPools, AskPoolLog, ControlPool, AskData,
+                   AskLoad, ClearHome, DrainPeer, ResumePeer, ForgetPeer, ChangeRules,
+                   LeaveCluster>(request);
+}
+
 }  // namespace
+
+/// Dispatches a client's request once the state is current, or once it is clear that no leader will
+/// confirm that.
+class ClientSession::CurrentRead : public AnsweringWith<SessionContext> {
+ public:
+  CurrentRead(ClientSession& session, OpenQuestion question, const SessionContext& context,
+              wire::Question body)
+      : AnsweringWith(session, std::move(question), context), body_(std::move(body)) {}
+
+  void begin() override {
+    context().reads.await(guarded([this](bool is_current) {
+      // Tools that poll `squeue` take an unlisted job for a completed one.
+      if (!is_current && std::holds_alternative<wire::AskQueue>(body_) &&
+          context().replicated.state() != nullptr)
+        return refuse({Code::io,
+                       "the cluster's leader has not confirmed that this peer's list of jobs is "
+                       "current. See 'gpl peers'"});
+      session().end(question());
+      context().dispatch(session(), question(), body_);
+    }));
+  }
+
+ private:
+  wire::Question body_;
+};
 
 /// Dispatches a worker's request once the state shows that its jobs need it. The worker may have
 /// learned of its assignment before this peer.
@@ -222,6 +262,8 @@ void ClientSession::start(const OpenQuestion& question, wire::Question& body) {
   if (caller_.rights == Caller::Rights::worker)
     return work_on<WorkerRequest>(question, context_, std::move(body));
   actions_.requested(question, body);
+  if (!caller_.is_peer && needs_current_state(body))
+    return work_on<CurrentRead>(question, context_, std::move(body));
   context_.dispatch(*this, question, body);
 }
 

@@ -157,6 +157,7 @@ class ClientSession {
   friend class AdminActions;
   friend class Answering;
   friend class ClientTrees;
+  class CurrentRead;
   class WorkerRequest;
 };
 

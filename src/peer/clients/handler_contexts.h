@@ -20,6 +20,7 @@
 #include "peer/cluster/links/mesh.h"
 #include "peer/cluster/log_keys.h"
 #include "peer/cluster/peer_names.h"
+#include "peer/cluster/read_barrier.h"
 #include "peer/cluster/replicated_state.h"
 #include "peer/cluster/roster_sync.h"
 #include "peer/execution/checkpoints.h"
@@ -330,6 +331,7 @@ struct SessionContext {
   Mesh& mesh;
   FarSessions& far;
   ReplicatedState& replicated;
+  ReadBarrier& reads;
   LogKeys& log_keys;
   TreePins& pins;
   TreePulls& pulls;

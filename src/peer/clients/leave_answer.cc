@@ -58,7 +58,6 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
       : AnsweringWith(session, question, context),
         ends_jobs_(request.end_jobs),
         is_forced_(*request.force),
-        lag_deadline_(context.local.loop.now() + leave_lag_timeout),
         last_copies_(context.local.identity.peer, context.replicator) {}
   ~LeaveAnswer() override {
     if (has_begun_) context().lender.end_leaving();
@@ -68,11 +67,8 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
     const ClusterState* state = session().state_for(question());
     if (state == nullptr) return;
     if (const std::vector<JobId> jobs = lost_with_this_peer(context(), *state);
-        !jobs.empty() && !ends_jobs_) {
-      if (!awaits_record_of_ends()) return refuse_unfinished(jobs);
-      again_ = context().local.loop.after(leave_poll_interval, [this] { begin(); });
-      return;
-    }
+        !jobs.empty() && !ends_jobs_)
+      return refuse_unfinished(jobs);
     has_begun_ = true;
     context().lender.begin_leaving();
     for (const command::Cancel& each : cancellations(*state))
@@ -85,16 +81,6 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
     std::vector<std::string> run_directories;
     std::set<JobId> values;  ///< the spawned calls among them
   };
-
-  /// Another peer can report the end of a job before this one has applied it.
-  bool awaits_record_of_ends() {
-    const LocalAttempts& attempts = context().attempts;
-    return context().replicated.consensus().may_lag() &&
-           context().local.loop.now() < lag_deadline_ &&
-           std::ranges::none_of(attempts.live(), [&](const Fence& fence) {
-             return attempts.find(fence)->ran_on == PeerId{};
-           });
-  }
 
   void refuse_unfinished(const std::vector<JobId>& jobs) {
     const std::string others =
@@ -350,7 +336,6 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
 
   bool ends_jobs_;
   bool is_forced_;
-  Moment lag_deadline_;
   LastCopies last_copies_;
   std::vector<JobHoldings> holdings_;
   std::vector<std::string> run_directories_;

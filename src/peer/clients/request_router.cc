@@ -16,6 +16,7 @@ RequestRouter::RequestRouter(const LocalPeer& local, Cluster& cluster, Storage& 
                              std::function<void(std::function<void(Status)>)> leave,
                              const std::function<bool()>& is_settling)
     : lingering_(local.loop),
+      reads_(local.loop, cluster.replicated(), cluster.events()),
       deletion_(local, cluster, storage, results.store(), execution),
       pools_(local, cluster),
       counters_(cluster.replicated(), cluster.events()),
@@ -163,6 +164,7 @@ RequestRouter::RequestRouter(const LocalPeer& local, Cluster& cluster, Storage& 
                        cluster.mesh(),
                        cluster.far(),
                        cluster.replicated(),
+                       reads_,
                        cluster.log_keys(),
                        storage.pins(),
                        storage.pulls(),

@@ -31,6 +31,7 @@ class RequestRouter {
   void dispatch(ClientSession& session, const OpenQuestion& question, wire::Question& body);
 
   LingeringFollowers lingering_;
+  ReadBarrier reads_;
   JobDeletion deletion_;
   PoolDrivers pools_;
   QueueCounters counters_;

@@ -86,10 +86,10 @@ bool Mirrors::take_record(const Fence& attempt, const EndedAttempt& ended, std::
   if (copy == nullptr || !stores_records() || !is_under_way(attempt)) return false;
   if (copy->record) return copy->record->ended.outcome == ended.outcome;
   return !copy->syncing && copy->stage != Stage::complete &&
-         finish_with_record(*copy, {ended, std::move(packed), true}, true);
+         finish_with_record(*copy, {ended, std::move(packed), true});
 }
 
-bool Mirrors::finish_with_record(Copy& copy, wire::AttemptRecord received, bool awaits_log) {
+bool Mirrors::finish_with_record(Copy& copy, wire::AttemptRecord received) {
   const bool made_nothing = received.made_nothing;
   std::shared_ptr<StoredRecord> record = accept_record(copy.subject, std::move(received));
   if (!record || record->sizes[0] < copy.bytes[0] || record->sizes[1] < copy.bytes[1]) return false;
@@ -102,7 +102,7 @@ bool Mirrors::finish_with_record(Copy& copy, wire::AttemptRecord received, bool 
   copy.bytes = record->sizes;
   copy.over = wire::AttemptOver{record->ended.outcome, record->ended.started_at};
   copy.record = std::move(record);
-  around_.attempts.take_record(copy.record, awaits_log);
+  around_.attempts.take_record(copy.record);
   tell_end(copy);
   queue_sync(copy);
   return true;
@@ -128,7 +128,7 @@ void Mirrors::take_found(MirrorFolders::Found found) {
   if (const auto record = syncs_.records().all().find(fence);
       record != syncs_.records().all().end()) {
     copy.record = record->second;
-    around_.attempts.take_record(copy.record, true);
+    around_.attempts.take_record(copy.record);
   }
   copy.has_directory = !copy.record;
   if (copy.over) {
@@ -504,7 +504,7 @@ void Mirrors::take(const Fence& fence, Result<wire::Answer> answer) {
   if (!answer.ok()) return break_off(*copy, link_patience);
   if (auto* over = std::get_if<wire::AttemptOver>(&answer.value())) {
     if (!over->records->empty()) {
-      if (!finish_with_record(*copy, std::move(over->records->front()), false)) refused(*copy);
+      if (!finish_with_record(*copy, std::move(over->records->front()))) refused(*copy);
       return;
     }
     copy->over = std::move(*over);

@@ -212,7 +212,7 @@ class Mirrors {
   void end_question(Copy& copy);
   void ask_waiting();
   void take(const Fence& fence, Result<wire::Answer> answer);
-  bool finish_with_record(Copy& copy, wire::AttemptRecord received, bool awaits_log);
+  bool finish_with_record(Copy& copy, wire::AttemptRecord received);
   void refused(Copy& copy);
   void break_off(Copy& copy, Duration patience);
   void fail_adoption(Copy& copy);

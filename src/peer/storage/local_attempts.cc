@@ -59,12 +59,11 @@ void LocalAttempts::take(const wire::from_keeper::Ended& ended) {
   changed(attempt);
 }
 
-void LocalAttempts::take_record(std::shared_ptr<const StoredRecord> record, bool awaits_log) {
+void LocalAttempts::take_record(std::shared_ptr<const StoredRecord> record) {
   LocalAttempt& attempt = known(record->ended.fence, record->job, record->ended.fence.task);
   attempt.out_bytes = record->sizes[0];
   attempt.err_bytes = record->sizes[1];
   attempt.output_complete = true;
-  attempt.awaits_log = awaits_log;
   attempt.record = std::move(record);
 }
 

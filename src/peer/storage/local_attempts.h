@@ -49,7 +49,6 @@ struct LocalAttempt {
   bool told = true;                    ///< by the keeper that is, or was last, connected
   std::uint64_t serial = 0;            ///< of this process: later ones came to be known later
   std::shared_ptr<const StoredRecord> record = {};  ///< if set, it replaces the output files
-  bool awaits_log = false;  ///< `outcome` may not be durable on its worker, so no client gets it
 };
 
 struct AttemptTimes {
@@ -72,7 +71,7 @@ class LocalAttempts {
   void take(const wire::from_keeper::Ended& ended);
   void take(const wire::from_keeper::Listed& listed);
   /// The whole output of an attempt, here or elsewhere. Its Ended follows.
-  void take_record(std::shared_ptr<const StoredRecord> record, bool awaits_log = false);
+  void take_record(std::shared_ptr<const StoredRecord> record);
   /// It is gone: it will tell all anew.
   void keeper_lost();
 

@@ -10,7 +10,6 @@
 #include "gpl/core/copies.h"
 #include "gpl/core/links.h"
 #include "peer/clients/answers.h"
-#include "peer/execution/output/job_end.h"
 #include "peer/results/result_merge.h"
 
 namespace gpl::peer {
@@ -157,12 +156,8 @@ void forget_job(const ForgetContext& context, ClientSession& session, const Open
   const JobRecord* job = session.job_for(question, asked.job, true);
   if (job == nullptr) return;
   if (job->has_ended()) return session.work_on<ForgetJobAnswer>(question, context, asked);
-  // Its client may have been told of its end before the log was.
-  const std::vector<Fence> here = context.attempts.of(asked.job, 1);
-  if (session.caller().is_peer ||
-      (!here.empty() &&
-       foreseen_end(*context.replicated.state(), *job, context.attempts.find(here.back()))))
-    return session.answer(question, wire::Again{});
+  // The requesting peer has applied the end already.
+  if (session.caller().is_peer) return session.answer(question, wire::Again{});
   const std::string number = std::to_string(asked.job.value);
   session.refuse(question,
                  Error{Code::unsupported,

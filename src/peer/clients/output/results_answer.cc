@@ -9,7 +9,6 @@
 #include "gpl/core/grid.h"
 #include "peer/clients/answers.h"
 #include "peer/clients/members/permissions.h"
-#include "peer/execution/output/job_end.h"
 #include "peer/results/loose_files.h"
 #include "peer/results/result_search.h"
 #include "peer/results/source_search.h"
@@ -86,21 +85,12 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
     if (*request_.only_stored) return list({});
     const ClusterState* state = context().replicated.state();
     if (state == nullptr || !context().attempts.complete()) return;
-    if (is_over(*state) ? !is_collected() : !request_.so_far) return;
+    if (has_ended(state, request_.job) ? !is_collected() : !request_.so_far) return;
     has_started_ = true;
     list_uncollected_files(context().loose_files, request_.job, ticket(),
                            [this](Result<std::vector<wire::ResultFile>> files) {
                              files.ok() ? list(std::move(files).value()) : refuse(files.error());
                            });
-  }
-
-  /// A following client may learn of the end before the log has it.
-  bool is_over(const ClusterState& state) const {
-    if (has_ended(&state, request_.job)) return true;
-    const LocalAttempts& attempts = context().attempts;
-    const JobRecord* job = state.find_job(request_.job);
-    const std::vector<Fence> last = attempts.of(request_.job, 1);
-    return job != nullptr && !last.empty() && foreseen_end(state, *job, attempts.find(last.back()));
   }
 
   /// Refuses the request if the collection keeps failing.

@@ -489,12 +489,6 @@ void Selection::narrow(wire::JobFilter filter, UserOf user_of) {
   user_of_ = std::move(user_of);
 }
 
-bool Selection::is_ahead_of(const ClusterState& state) const {
-  return std::ranges::any_of(left_, [&](const wire::JobQuery& query) {
-    return query.first == query.last && query.last >= state.next_job();
-  });
-}
-
 /// Each query from its end: the last job is found at once, mostly.
 bool Selection::step(const ClusterState& state) {
   using Which = wire::JobQuery::Which;

@@ -56,8 +56,6 @@ class Selection {
   void narrow(wire::JobFilter filter, UserOf user_of);
   /// Looks at `jobs_a_step` jobs at most. Whether there is more to do.
   bool step(const ClusterState& state);
-  /// Whether a job is named by its number that `state` has not come to yet.
-  bool is_ahead_of(const ClusterState& state) const;
   std::set<JobId>& found() { return found_; }
 
  private:

@@ -10,51 +10,17 @@
 namespace gpl::peer {
 namespace {
 
-/// Responds once this peer has applied everything that the leader had in its log after the request
-/// arrived. A lease renewal serves as Raft's read index.
 class QueueAnswer : public AnsweringWith<StatusContext> {
  public:
   QueueAnswer(ClientSession& session, OpenQuestion question, const StatusContext& context,
               wire::AskQueue request)
-      : AnsweringWith(session, std::move(question), context),
-        request_(std::move(request)),
-        renewal_{++renewals, context.local.loop.now()} {}
+      : AnsweringWith(session, std::move(question), context), request_(std::move(request)) {}
 
   void begin() override {
-    context().events.lease_renewed.subscribe(ticket(), [this](const Renewed& response) {
-      if (read_index_ || response.asked.asker != renewal_.asker ||
-          response.unconfirmed > max_unconfirmed)
-        return;
-      read_index_ = response;
-      timer_ = context().local.loop.after({}, guarded([this] { poll(); }));
-    });
-    poll();
+    if (const ClusterState* state = session().state_for(question())) respond(*state);
   }
 
  private:
-  /// Half of the election timeout: no other peer can have been elected meanwhile.
-  static constexpr Duration max_unconfirmed = milliseconds(500);
-  /// Shorter than the 10 seconds after which Parsl abandons a command.
-  static constexpr Duration timeout = seconds(8);
-  static inline std::uint64_t renewals = 0;
-
-  void poll() {
-    const ClusterState* state = session().state_for(question());
-    if (state == nullptr) return;
-    Consensus& consensus = context().replicated.consensus();
-    if (read_index_ && read_index_->epoch == state->epoch() &&
-        consensus.applied() >= read_index_->last)
-      return respond(*state);
-    if (context().local.loop.now() - renewal_.asked_at > timeout)
-      return refuse(Error{Code::io,
-                          "the cluster's leader has not confirmed that this peer's list of jobs "
-                          "is current. See 'gpl peers'"});
-    timer_ = context().local.loop.after(milliseconds(read_index_ ? 2 : 100),
-                                        guarded([this] { poll(); }));
-    renewal_.feature_level = state->feature_level();  // only the worker's renewals may raise it
-    if (!read_index_) consensus.ask(renewal_);
-  }
-
   void respond(const ClusterState& state) {
     page_ = queue_page(
         state, request_, [this](PeerId peer) { return context().names.of(peer); },
@@ -120,10 +86,7 @@ class QueueAnswer : public AnsweringWith<StatusContext> {
   }
 
   wire::AskQueue request_;
-  Renew renewal_;
-  std::optional<Renewed> read_index_;
   wire::QueuePage page_;
-  posix::Timer timer_;
 };
 
 }  // namespace

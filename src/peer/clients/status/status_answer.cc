@@ -29,7 +29,6 @@
 #include "peer/clients/older_clients.h"
 #include "peer/clients/status/link_health.h"
 #include "peer/clients/status/listing.h"
-#include "peer/execution/output/job_end.h"
 
 namespace gpl::peer {
 namespace {
@@ -42,10 +41,6 @@ constexpr std::size_t jobs_with_far_notes = 20;
 constexpr std::size_t most_queries = 1000;
 /// Of a job's attempts only the latest are looked at: an array has a million.
 constexpr std::size_t attempts_looked_at = 64;
-/// A job may be known to who asks before it is in a follower's log: so long it is waited for.
-constexpr Duration look_again_after = milliseconds(10);
-constexpr int most_looks = 50;
-constexpr int max_polls_while_behind = 500;
 
 /// Every peer has told what is with itself.
 wire::JobNotes sum_of(wire::JobNotes one, const wire::JobNotes& other) {
@@ -145,39 +140,6 @@ ListingContext listing_context(const StatusContext& context, bool details) {
   return listing;
 }
 
-std::optional<Outcome> outcome_ahead_of_log(const StatusContext& context, const ClusterState& state,
-                                            JobId id) {
-  const JobRecord* job = state.find_job(id);
-  const std::vector<Fence> attempts = context.attempts.of(id, 1);
-  if (job == nullptr || attempts.empty()) return std::nullopt;
-  return foreseen_end(state, *job, context.attempts.find(attempts.back()));
-}
-
-/// Reports the outcome that `gpl run` may already have received.
-void apply_foreseen_end(const StatusContext& context, const ClusterState& state,
-                        wire::JobSummary& summary) {
-  const auto outcome = outcome_ahead_of_log(context, state, summary.id);
-  if (!outcome) return;
-  set_state(summary, JobState::ended);
-  summary.status->reason = JobReason::none;
-  summary.outcome = outcome;
-  summary.ended_at = posix::wall_clock();
-  summary.running = 0;
-  (*outcome == Outcome{Exited{0}} ? summary.succeeded : summary.failed) = 1;
-}
-
-void move_foreseen_to_ended(const StatusContext& context, const ClusterState& state,
-                            wire::ClusterStatus& status) {
-  for (wire::JobSummary& job : status.active) {
-    apply_foreseen_end(context, state, job);
-    if (job.outcome) status.ended.insert(status.ended.begin(), job);
-  }
-  std::erase_if(status.active, [](const wire::JobSummary& job) { return job.outcome.has_value(); });
-  if (status.ended.size() <= most_ended_listed) return;
-  status.more_ended += status.ended.size() - most_ended_listed;
-  status.ended.resize(most_ended_listed);
-}
-
 /// The other peers that know more about a job than the state does. Only those with its files
 /// matter for a table. A close look also shows what its workers know about output and checkpoints.
 std::set<PeerId> peers_with_notes(const ClusterState& state, const JobRecord& job,
@@ -259,12 +221,6 @@ class ListAnswer : public NotesAnswer {
   void begin() override {
     const ClusterState* state = session().state_for(question());
     if (state == nullptr) return;
-    const Consensus& consensus = context().replicated.consensus();
-    if (consensus.may_lag() && selection_.is_ahead_of(*state) &&
-        ++looks_ <= (consensus.is_behind() ? max_polls_while_behind : most_looks)) {
-      again_ = context().local.loop.after(look_again_after, [this] { begin(); });
-      return;
-    }
     if (selection_.step(*state)) return context().local.loop.post(guarded([this] { begin(); }));
     is_close_look_ = details_ && jobs_.size() <= jobs_with_far_notes;
     is_busy_ = false;
@@ -312,7 +268,6 @@ class ListAnswer : public NotesAnswer {
       // Given a description without its newer options, the client would rerun a different job.
       if (listing.whole != nullptr && !is_usable_at(*listing.whole, session().level()))
         list.jobs.back().description.reset();
-      apply_foreseen_end(context(), state, list.jobs.back());
       wire::JobSummary& summary = list.jobs.back();
       summary.is_own = session().owns(*job);
       summary.is_call = job->description->spec.calls.has_value();
@@ -345,8 +300,6 @@ class ListAnswer : public NotesAnswer {
   bool records_;
   bool is_close_look_ = false;
   bool is_busy_ = true;  ///< with the selection, or a piece of the list
-  int looks_ = 0;
-  posix::Timer again_;
 };
 
 std::string part_of(const ConsensusFacts& consensus, PeerId peer) {
@@ -381,19 +334,7 @@ class ClusterAnswer : public NotesAnswer {
   void begin() override {
     const ClusterState* state = session().state_for(question());
     if (state == nullptr) return;
-    const std::vector<JobId> jobs = jobs_with_results_in_status(*state);
-    // `gpl run` may exit before the log has its job's end. Waiting for it keeps the jobs consistent
-    // with the peers' reserved resources.
-    if (polls_ == 0) ending_ = jobs;
-    std::erase_if(ending_,
-                  [&](JobId job) { return !outcome_ahead_of_log(context(), *state, job); });
-    const Consensus& consensus = context().replicated.consensus();
-    if (!ending_.empty() && consensus.led_since() && !consensus.failure() &&
-        ++polls_ <= most_looks) {
-      again_ = context().local.loop.after(look_again_after, [this] { begin(); });
-      return;
-    }
-    gather_notes(jobs, false, [this] { respond(); });
+    gather_notes(jobs_with_results_in_status(*state), false, [this] { respond(); });
   }
 
  private:
@@ -408,7 +349,6 @@ class ClusterAnswer : public NotesAnswer {
     if (!may_be_incomplete && session().complete_state_for(question()) == nullptr) return;
     wire::ClusterStatus status =
         cluster_status(*state, listing_with_notes(false), posix::wall_clock());
-    move_foreseen_to_ended(context(), *state, status);
     status.cluster = short_name(context().local.identity.cluster);
     if (consensus.leader != PeerId{}) status.leader = context().names.of(consensus.leader);
     status.voters = static_cast<std::uint32_t>(consensus.voters.size());
@@ -437,10 +377,6 @@ class ClusterAnswer : public NotesAnswer {
     }
     answer(std::move(status));
   }
-
-  std::vector<JobId> ending_;
-  int polls_ = 0;
-  posix::Timer again_;
 };
 
 }  // namespace

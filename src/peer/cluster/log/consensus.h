@@ -153,6 +153,11 @@ class Consensus {
   void report_progress(wire::PeerLoad& load) const;
   /// Whether another peer may have acknowledged a change that `state` lacks.
   bool may_lag() const { return !leads() || is_behind(); }
+  /// Whether this peer leads, has applied all committed entries, and has heard from a majority
+  /// within the given time.
+  bool is_confirmed_leader(Duration within) const {
+    return !may_lag() && clock_.now() - replica_->node().confirmed_at().value_or({}) <= within;
+  }
   /// Since when the present leader is known; nothing while there is none.
   std::optional<Moment> led_since() const { return led_since_; }
   /// PeerId{} if none is known.

@@ -278,27 +278,17 @@ void Follower::conclude_single_job() {
   if (is_forgotten(*state, request_.job))
     return refuse("the job is no longer in the cluster's history");
   const JobRecord* job = state->find_job(request_.job);
-  if (job == nullptr) return;
+  if (job == nullptr || !job->has_ended()) return;
 
   wire::TaskEnded task{job->id, only_task, last_opened_.attempt, {}, ""};
   if (last_opened_ != Fence{} || !job->ran_on.empty()) task.peer = sources_.names.of(last_worker_);
-  wire::JobEnded end;
+  wire::JobEnded end = end_of(*state, job->id);
   const LocalAttempt* last = sources_.attempts.find(last_opened_);
-  if (const std::optional<Outcome> outcome = foreseen_end(*state, *job, last)) {
-    const bool failed = *outcome != Outcome{Exited{0}};
-    end = {job->id, failed ? std::optional(only_task) : std::nullopt, *outcome};
-    task.outcome = *outcome;
-    task.made_nothing = last->made_nothing && state->try_of(job->id, only_task) == 1;
-  } else if (job->has_ended()) {
-    end = end_of(*state, job->id);
-    task.outcome = state->outcome_of(job->id, only_task).value_or(end.outcome);
-    task.made_nothing = last != nullptr && last->made_nothing && last->outcome == task.outcome &&
-                        state->try_of(job->id, only_task) == 1 && !job->description->checkpoint &&
-                        job->checkpoints.empty() &&
-                        state->stored_files(job->id, TaskRange{only_task, only_task}).empty();
-  } else {
-    return;
-  }
+  task.outcome = state->outcome_of(job->id, only_task).value_or(end.outcome);
+  task.made_nothing = last != nullptr && last->made_nothing && last->outcome == task.outcome &&
+                      state->try_of(job->id, only_task) == 1 && !job->description->checkpoint &&
+                      job->checkpoints.empty() &&
+                      state->stored_files(job->id, TaskRange{only_task, only_task}).empty();
   respond_(std::move(task));
   finish(std::move(end));
 }

@@ -3,34 +3,12 @@
 #include <variant>
 
 #include "gpl/core/job.h"
-#include "gpl/core/session_edits.h"
 
 namespace gpl::peer {
 
 bool are_files_settled(const LocalAttempt& attempt, const JobRecord* job) {
   return attempt.collected || attempt.not_collected.has_value() ||
          (job != nullptr && job->description->spec.staging == StagingMode::none);
-}
-
-std::optional<Outcome> foreseen_end(const ClusterState& state, const JobRecord& job,
-                                    const LocalAttempt* attempt) {
-  if (attempt == nullptr || !attempt->outcome || attempt->awaits_log || job.has_ended())
-    return std::nullopt;
-  if (!are_files_settled(*attempt, &job)) return std::nullopt;
-  const JobDescription& description = *job.description;
-  const PlacedTasks* placed = state.find_under_way(attempt->fence);
-  if (placed == nullptr || !placed->cancelled.empty()) return std::nullopt;
-  // Its results are not yet handed over, and it may still be requeued.
-  if (state.roster().is_ephemeral(placed->peer)) return std::nullopt;
-  const bool alone = job.waiting_count == 0 && job.under_way_count == 1 && job.ended_count == 0;
-  const bool exited = std::holds_alternative<Exited>(*attempt->outcome) ||
-                      std::holds_alternative<Signalled>(*attempt->outcome);
-  const bool again = is_service(description) ||
-                     (description.retries > 0 && *attempt->outcome != Outcome{Exited{0}});
-  if (!alone || is_gang_array(description) || !exited || again ||
-      description.on_loss == OnLoss::retry || takes_checkpoints(job))
-    return std::nullopt;
-  return attempt->outcome;
 }
 
 wire::JobEnded end_of(const ClusterState& state, JobId job, std::optional<TaskRange> tasks) {

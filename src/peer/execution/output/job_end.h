@@ -14,12 +14,6 @@ namespace gpl::peer {
 /// must not be sent before that. `job` is null if this peer does not know the job.
 bool are_files_settled(const LocalAttempt& attempt, const JobRecord* job);
 
-/// Returns the outcome of a job with one task before the log has it. The outcome and the output
-/// files are then on the worker's disk. Returns nothing if the attempt is null or has not ended, if
-/// another attempt may follow, or if the log may record another outcome.
-std::optional<Outcome> foreseen_end(const ClusterState& state, const JobRecord& job,
-                                    const LocalAttempt* attempt);
-
 /// Returns the outcome of the lowest-numbered failed task among `tasks`, or that of the last task
 /// if none failed.
 wire::JobEnded end_of(const ClusterState& state, JobId job, std::optional<TaskRange> tasks = {});
