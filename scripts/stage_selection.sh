@@ -7,7 +7,7 @@ declare -A table  # The keys are STAGE.COLUMN.
 stage() {
   local name=$1
   known_stages+=("$name")
-  table+=(["$name.group"]=$2 ["$name.text"]=$3 ["$name.builds"]=release ["$name.packages"]='')
+  table+=(["$name.group"]=$2 ["$name.text"]=$3 ["$name.builds"]=release ["$name.packages"]='' ["$name.watches"]='')
   shift 3
   while [ "$1" != -- ]; do
     table[$name.${1%%=*}]=${1#*=}
@@ -30,29 +30,45 @@ changed_paths() {
   return 1
 }
 
-# watches STAGE PATHS: whether one of the paths, which are on separate lines, matches a pattern of the stage.
-watches() {
-  local patterns pattern path
+# count_watched STAGE PATHS: prints how many of the paths, which are on separate lines, match a pattern of the stage.
+count_watched() {
+  local patterns pattern path count=0
   read -ra patterns <<<"${table[$1.watches]}"
   while IFS= read -r path; do
-    # shellcheck disable=SC2053  # It is a pattern.
-    for pattern in "${patterns[@]}"; do [[ $path != $pattern ]] || return 0; done
+    for pattern in "${patterns[@]}"; do
+      # shellcheck disable=SC2053  # It is a pattern.
+      if [[ $path = $pattern ]]; then count=$((count + 1)) && break; fi
+    done
   done <<<"$2"
-  return 1
+  echo "$count"
+}
+
+# subject_stage PATHS: prints the stage that watches most of the paths, if any does. Of several, the one that watches
+# the fewest files is closest to the subject.
+subject_stage() {
+  local each count files
+  files=$(git ls-files)
+  for each in "${known_stages[@]}"; do
+    count=$(count_watched "$each" "$1")
+    [ "$count" = 0 ] || echo "$count $(count_watched "$each" "$files") $each"
+  done | sort -s -k1,1nr -k2,2n | awk 'NR == 1 { print $3 }'
 }
 
 # select_stages NAME...: sets `stages`, without repetitions.
 select_stages() {
-  local name each paths is_known
+  local name each paths subject is_known
   stages=()
   for name in "$@"; do
     is_known=
-    [ "$name" != changed ] || paths=$(changed_paths) || return
+    if [ "$name" = changed ]; then
+      paths=$(changed_paths) || return
+      subject=$(subject_stage "$paths")
+    fi
     for each in "${known_stages[@]}"; do
       case $name in
         "$each" | "${table[$each.group]}") ;;
         all) [[ ${table[$each.group]} = ci || $each =~ ^(asan|fuzz|tsan)$ ]] || continue ;;
-        changed) watches "$each" "$paths" || continue ;;
+        changed) [[ ${table[$each.group]} = ci || $each = "$subject" ]] || continue ;;
         *) continue ;;
       esac
       is_known=1

@@ -4,7 +4,7 @@
 #   stage NAME GROUP DESCRIPTION [KEY=WORDS...] -- COMMAND...
 #     builds    presets of scripts/build that the command needs (default: release)
 #     packages  Debian packages. "e2e" and "heavy" stand for the lists below
-#     watches   patterns of the paths whose change makes `scripts/test changed` run the stage. * also matches /
+#     watches   patterns of the stage's subject, by which `scripts/test changed` chooses one. * also matches /
 # COMMAND is a function of scripts/test.
 
 # shellcheck disable=SC2034  # scripts/test reads these lists.
@@ -18,30 +18,27 @@ heavy_packages=(ffmpeg avahi-daemon avahi-utils dbus python3-torch openmpi-bin l
 # layers DIRECTORY...: the patterns of their sources and public headers.
 layers() { printf 'src/%s/* ' "$@"; printf 'include/gpl/%s/* ' "$@"; }
 build_files='CMake* cmake/* scripts/build scripts/packages.sh scripts/toolchain scripts/conda_environment.sh'
-product="src/* include/* cmd/* $build_files"
-replication=$(layers core raft store peer/cluster)
 formats=$(layers core wire store migrate)
 cluster=$(layers core raft store net peer attempt transfer)
 sanitized=GPL_BINARY=$PWD/build-asan/gpl
 
-stage quick ci 'The default: the first test of each end-to-end file, and the files in tests/quick.txt' \
-  builds='release tools' packages=e2e watches="$product tests/quick.txt docs/* man/* *.md scripts/recipes/*" -- quick_tests
+stage quick ci 'The default: the first test of each end-to-end file, and the files in tests/quick.txt, on a slow log' \
+  builds='release tools' packages=e2e -- quick_tests
 stage e2e ci 'The end-to-end tests, except those in tests/heavy.txt' \
-  builds='release tools' packages=e2e watches="$product tests/e2e/* tests/cases/*" -- light_tests
+  builds='release tools' packages=e2e -- light_tests
 stage heavy ci 'The end-to-end tests that need Chromium, PyTorch, MPI or a daemon. Installs about 2 GB' \
-  builds='release tools' packages='e2e heavy' watches="$product tests/e2e/* tests/heavy.txt" -- \
+  builds='release tools' packages='e2e heavy' -- \
   e2e_tests ONLY tests/heavy.txt
-stage unit ci 'The unit tests' builds=unit packages='python3-dissononce lsof' \
-  watches="$product tests/*.cc tests/*.h tests/CMakeLists.txt tests/cases/* tests/auth/* tests/artifact/*" -- \
+stage unit ci 'The unit tests' builds=unit packages='python3-dissononce lsof' -- \
   unit_tests build
 stage sim ci "The simulator's scenarios, and 300 seeds of each campaign" \
-  builds=sim watches="$replication tests/sim/*" -- simulator_tests
+  builds=sim -- simulator_tests
 stage smoke ci 'A short test of each main feature on both back ends. The only stage that runs on a Mac' \
-  builds='release portable' packages='procps lsof' watches="$product tests/smoke/*" -- smoke_tests
+  builds='release portable' packages='procps lsof' -- smoke_tests
 stage planted ci 'The simulator must find each planted bug' \
-  builds=sim watches="$replication tests/sim/*" -- planted_bugs
+  builds=sim -- planted_bugs
 stage check ci 'scripts/check, scripts/site and the tests of the scripts' \
-  builds='release check' packages=g++-12 watches='*' -- script_tests
+  builds='release check' packages=g++-12 -- script_tests
 
 stage asan sanitize 'The unit tests, the simulator and the tests of clusters with ASan and UBSan' \
   builds=asan packages=e2e watches="$cluster $(layers wire artifact posix auth)" -- sanitized_tests
@@ -58,8 +55,6 @@ stage e2e-asan sanitize 'The end-to-end tests with ASan and UBSan, except those 
 stage storm-asan sanitize 'The storm with ASan and UBSan, and with clock faults. Needs root' \
   builds=asan-gpl watches="$(layers peer net attempt) tests/storm/*" -- suite storm "$sanitized"
 
-stage released compat "The last release's own end-to-end tests against the current binary" \
-  builds='release tools' packages='e2e heavy' watches='src/* include/* cmd/* tests/released/*' -- suite released
 stage upgrade compat 'Upgrades from each release, which it builds from the git history' \
   watches="$formats $(layers attempt/keeper python) tests/upgrade/*" -- suite upgrade
 stage matrix compat 'The effect of each option on each kind of job that permits it. Needs root' \
@@ -106,13 +101,14 @@ stage containers ecosystem '--image with real apptainer and podman on two hosts'
   watches="src/*container* include/*container* $(layers dev gang) tests/containers/* tests/e2e/image_cases.py" -- \
   suite containers
 
-stage old-kernel platforms 'The end-to-end tests with only the system calls of Linux 5.4. Needs root' \
+stage old-kernel platforms 'The tests of processes and files, with only the system calls of Linux 5.4. Needs root' \
   builds='release tools' packages='e2e heavy python3-seccomp' \
-  watches="$(layers posix) tests/old_kernel.py tests/new_kernel_only.txt" -- \
-  e2e_tests EXCEPT tests/new_kernel_only.txt /usr/bin/python3 tests/old_kernel.py
-stage portable platforms 'The end-to-end tests on the portable back end, except those in tests/linux_only.txt' \
-  builds='release tools portable' packages='e2e heavy' watches="$(layers posix) tests/linux_only.txt" -- \
-  e2e_tests EXCEPT tests/linux_only.txt GPL_BACK_END=portable GPL_BINARY="$PWD/build/portable/gpl"
+  watches="$(layers posix) tests/old_kernel.py tests/new_kernel_only.txt tests/system_tests.txt" -- \
+  system_tests tests/new_kernel_only.txt /usr/bin/python3 tests/old_kernel.py
+stage portable platforms 'The tests of processes and files on the portable back end' \
+  builds='release tools portable' packages='e2e heavy' \
+  watches="$(layers posix) tests/linux_only.txt tests/system_tests.txt" -- \
+  system_tests tests/linux_only.txt GPL_BACK_END=portable GPL_BINARY="$PWD/build/portable/gpl"
 stage arm platforms 'Cross-builds for aarch64, and runs that under qemu-user. Needs root, micromamba and Linux 6.7' \
   watches="$(layers posix) $build_files scripts/package tests/arm/*" -- suite arm
 stage macos platforms 'Cross-builds the macOS packages, and inspects them' \

@@ -67,14 +67,34 @@ def test_every_watched_path_exists():
     assert [pattern for pattern in patterns if not fnmatch.filter(files, pattern)] == []
 
 
-def test_changed_selects_the_stages_that_watch_new_committed_and_deleted_files(clone):
+def test_changed_selects_ci_and_the_stage_that_watches_new_committed_and_deleted_files(clone):
     path = clone / "tests/pools/größer als.txt"
     path.touch()
-    assert stages("changed", root=clone) == ["check", "pools"]
+    assert stages("changed", root=clone) == [*stages("ci"), "pools"]
     commit(clone)
-    assert stages("changed", root=clone, since="HEAD~") == ["check", "pools"]
+    assert stages("changed", root=clone, since="HEAD~") == [*stages("ci"), "pools"]
     path.unlink()
-    assert stages("changed", root=clone) == ["check", "pools"]
+    assert stages("changed", root=clone) == [*stages("ci"), "pools"]
+
+
+@pytest.mark.parametrize("changed, subject", [
+    (["README.md"], []),
+    (["tests/pools/a", "tests/sbatch/a", "src/slurm/a"], ["slurm"]),
+    (["src/python/a"], ["functions"])])  # `upgrade` watches it too, and more files besides.
+def test_changed_selects_one_stage_for_the_subject(clone, changed, subject):
+    def create(names):
+        for name in names:
+            (clone / name).parent.mkdir(parents=True, exist_ok=True)
+            (clone / name).touch()
+    create(["src/core/old"])
+    commit(clone)
+    create(changed)
+    assert stages("changed", root=clone) == [*stages("ci"), *subject]
+
+
+def test_the_listed_system_tests_exist():
+    names = (ROOT / "tests/system_tests.txt").read_text().splitlines()[1:]
+    assert [name for name in names if not (ROOT / "tests/e2e" / name).exists()] == []
 
 
 @pytest.mark.parametrize("since, message", [("", "nothing has changed"), ("mistyped", "cannot find the commit")])
