@@ -18,7 +18,7 @@ class ElfFile {
   std::string read(std::uint64_t offset, std::size_t size) const;
   /// The dynamic loader, or "".
   std::string interpreter() const;
-  /// The linker's hash of the program, or "".
+  /// The linker's hash of the program, or else the first bytes of its code and data.
   std::string build_id() const;
   /// The libraries that the file needs (DT_NEEDED), such as "libcudart.so.12".
   std::vector<std::string> dependencies() const;

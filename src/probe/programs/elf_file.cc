@@ -59,7 +59,11 @@ std::string ElfFile::interpreter() const {
   return path.substr(0, path.find('\0'));
 }
 
-std::string ElfFile::build_id() const { return start_of(".note.gnu.build-id"); }
+std::string ElfFile::build_id() const {
+  const std::string id = start_of(".note.gnu.build-id");
+  // A GCC that was built from source does not ask the linker for one.
+  return id.empty() ? start_of(".text") + start_of(".rodata") + start_of(".data") : id;
+}
 
 /// The loader reads segments, so a library need not have sections.
 std::vector<std::string> ElfFile::dependencies() const {
