@@ -46,14 +46,16 @@ downloaded and the other tasks are reported. *--per-task* downloads all versions
 The same applies to the nodes of one task.
 
 A local file is replaced only if the job received it, or if *gpl* downloaded it and you have not
-changed it since. It is replaced atomically, unless *--in-place* extends it. Otherwise both versions
+changed it since. A download that has replaced a file of your own counts as your own.
+A file is replaced atomically, unless *--in-place* extends it. Otherwise both versions
 are kept, and a message names them:
 
 - A file that changed after the job was submitted keeps its name. The job's version is saved as
   _NAME.gpl-JOB_, and the exit code is 1.
 - A file that the job never had, such as one that git ignores, is renamed to
   _NAME_*.gpl-*_JOB_*-local*, unless it is empty. So is any file that *gpl* cannot identify, for
-  example because the job's source has expired.
+  example because the job's source has expired. No job gets the renamed file, but git's ignore
+  rules may not cover it.
 
 After the loss of a machine, the cluster may have only an older version of a file that was
 downloaded from the running job, such as that of a checkpoint. *--follow* and *--in-place* then

@@ -128,7 +128,7 @@ f.*options*(options)
 *job*(id, peers=None)
 	Look up a job by number or name. The handle has the attribute _id_ and the methods
 	*result*() (see SPAWNED CALLS), *status*(), *wait*(), *logs*(stream), *cancel*() and
-	*get*(patterns). A local run that *gpl-leave*(1) has kept, such as "L3", supports only
+	*get*(patterns), which warns if it renames a local file. A local run that *gpl-leave*(1) has kept, such as "L3", supports only
 	*get* and *result*(trust=True).
 
 *serve*(command, name=NAME, local_port=0, keep=False, options)

@@ -17,12 +17,16 @@ void record_delivered(const std::string& target, const std::vector<artifact::Ent
 /// Remembers in the same record that a local run has received these files, as they were staged.
 void record_received(JobId run, const std::vector<artifact::Entry>& staged);
 
+/// Remembers that these delivered files are a job's versions of the user's own.
+void record_users_data(const std::vector<std::string>& paths);
+
 /// The recorded files that have not changed since. The first query reads the record.
 class DeliveredFiles {
  public:
   bool contains(const artifact::Entry& file) { return has(file, "") || has(file, "-"); }
   /// Whether it came from an array task that had not succeeded.
   bool is_unfinished(const artifact::Entry& file) { return has(file, "-") && !has(file, ""); }
+  bool has_users_data(const artifact::Entry& file) { return has(file, "U"); }
   bool was_received(JobId run, const artifact::Entry& file);
 
  private:

@@ -33,9 +33,10 @@ wire::AskResults results_so_far(const ChosenJob& chosen,
 /// object.
 class JobFiles {
  public:
-  /// Lists the files. With `tasks`, only those of these tasks.
+  /// Lists the files. With `tasks`, only those of these tasks. Fails once `gives_up` returns true.
   static Result<JobFiles> ask(Session& session, wire::AskResults request,
-                              std::optional<TaskRange> tasks = {});
+                              std::optional<TaskRange> tasks = {},
+                              const std::function<bool()>& gives_up = {});
 
   /// The files and links, with paths in the relative form (job_paths.h).
   std::vector<artifact::Entry> entries() const;

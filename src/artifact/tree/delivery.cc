@@ -91,42 +91,45 @@ class Delivery {
         marks_links_(marks_links),
         copy_(nullptr) {}
 
-  LocalFile decide(const Entry& entry, const std::string& to, const Sparing& sparing) const {
+  /// `path` is the entry's own, or the one beside a spared file.
+  LocalFile decide(const Entry& entry, const std::string& path, const std::string& to,
+                   const Sparing& sparing) const {
     struct stat status;
     if (sparing.suffix.empty() ||
-        ::fstatat(to_.get(), entry.path.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0 ||
+        ::fstatat(to_.get(), path.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0 ||
         S_ISDIR(status.st_mode))
       return LocalFile::replaced;
     // The time of a link holds its mark, so it cannot be a provisional one.
     const bool is_jobs_link = S_ISLNK(status.st_mode) && is_downloaded_link(status);
     if (is_jobs_link && entry.type == EntryType::symlink) return LocalFile::replaced;
-    Entry local = entry_of(entry.path, status);
+    Entry local = entry_of(path, status);
     local.ctime_ns = posix::ctime_ns(status);
-    const bool is_changed = sparing.protects(entry.path, local);
+    const bool is_changed = path == entry.path && sparing.protects(path, local);
     const bool is_replaceable =
-        !is_changed && (sparing.replaces_unknown || !sparing.is_known || is_jobs_link ||
-                        (local.type == EntryType::file && local.size_bytes == 0) ||
-                        local.mtime_ns == sparing.provisional(local.mtime_ns) ||
-                        std::ranges::binary_search(sparing.replaceable, entry.path) ||
-                        sparing.is_known(to, local));
-    if (is_replaceable || has_same_content_at(from_.get(), entry.path, to_.get(), entry.path))
+        !is_changed &&
+        (sparing.replaces_unknown || !sparing.is_known || is_jobs_link ||
+         (local.type == EntryType::file && local.size_bytes == 0) ||
+         local.mtime_ns == sparing.provisional(local.mtime_ns) ||
+         std::ranges::binary_search(sparing.replaceable, path) || sparing.is_known(to, local));
+    if (is_replaceable || has_same_content_at(from_.get(), entry.path, to_.get(), path))
       return LocalFile::replaced;
     return is_changed ? LocalFile::spared : LocalFile::moved_aside;
   }
 
-  /// Adds the local file's new path to `moved`. The file keeps its name if the entry cannot be put.
-  Status put_beside_local(const Entry& entry, const std::string& suffix,
+  /// Like `put`, but first moves the local file aside, and adds its new path to `moved`. That file
+  /// keeps its name if the entry cannot be written.
+  Status put_after_moving(const Entry& entry, const std::string& suffix, const Sparing& sparing,
                           std::vector<std::string>& moved) {
     const posix::Fd parent = open_parent(to_.get(), entry.path);
     if (!parent.valid()) return refuse_parent();
-    const std::string name = last_name(entry.path);
+    const std::string name = last_name(entry.path) + suffix;
     const Result<std::string> aside =
-        set_aside(parent.get(), name, suffix + std::string(aside_suffix));
+        set_aside(parent.get(), name, std::string(aside_suffix).insert(0, sparing.suffix));
     if (!aside.ok())
       return Error{aside.error().code, "would replace a local file: " + aside.error().message};
-    Status written = put(entry, "");
+    Status written = put(entry, suffix);
     if (written.ok())
-      moved.push_back(entry.path + aside.value().substr(name.size()));
+      moved.push_back(entry.path + suffix + aside.value().substr(name.size()));
     else if (::renameat(parent.get(), aside.value().c_str(), parent.get(), name.c_str()) == 0)
       ::unlinkat(parent.get(), aside.value().c_str(), 0);  // a rename keeps both links of one file
     return written;
@@ -280,16 +283,18 @@ Result<Delivered> deliver_beneath(const std::string& from, const std::vector<Ent
   }
   Delivered delivered;
   for (const Entry& entry : entries) {
-    const LocalFile local = delivery.decide(entry, to, sparing);
+    LocalFile local = delivery.decide(entry, entry.path, to, sparing);
     const bool spares = local == LocalFile::spared;
+    const std::string suffix = spares ? sparing.suffix : "";
+    if (spares) local = delivery.decide(entry, entry.path + suffix, to, sparing);
     const auto prefix = sparing.extends && !spares ? delivery.find_prefix(entry, to) : std::nullopt;
     Status put = guard ? guard->claim(entry.path) : success();
     if (put.ok() && guard && spares) put = guard->claim(entry.path + sparing.suffix);
     if (put.ok())
       put = prefix ? delivery.extend(*prefix, entry)
             : local == LocalFile::moved_aside
-                ? delivery.put_beside_local(entry, sparing.suffix, delivered.moved_aside)
-                : delivery.put(entry, spares ? sparing.suffix : "");
+                ? delivery.put_after_moving(entry, suffix, sparing, delivered.moved_aside)
+                : delivery.put(entry, suffix);
     if (put.ok()) {
       delivered.done.push_back(entry);
       if (!spares && sparing.is_provisional && entry.type != EntryType::symlink)

@@ -57,16 +57,24 @@ void append_delivered_keys(const std::string& keys) {
     (void)std::rename(path.c_str(), (path + ".old").c_str());
 }
 
+void add_delivered_key(std::string& keys, const std::string& path, const std::string& kind) {
+  if (struct stat status{}; ::lstat(path.c_str(), &status) == 0 && S_ISREG(status.st_mode))
+    append_le(keys, delivered_key(artifact::entry_of("", status), kind), delivered_key_bytes);
+}
+
 }  // namespace
 
 void record_delivered(const std::string& target, const std::vector<artifact::Entry>& files,
                       bool are_unfinished) {
   std::string keys;
   for (const artifact::Entry& file : files)
-    if (struct stat status{};
-        ::lstat((target + "/" + file.path).c_str(), &status) == 0 && S_ISREG(status.st_mode))
-      append_le(keys, delivered_key(artifact::entry_of("", status), are_unfinished ? "-" : ""),
-                delivered_key_bytes);
+    add_delivered_key(keys, target + "/" + file.path, are_unfinished ? "-" : "");
+  append_delivered_keys(keys);
+}
+
+void record_users_data(const std::vector<std::string>& paths) {
+  std::string keys;
+  for (const std::string& path : paths) add_delivered_key(keys, path, "U");
   append_delivered_keys(keys);
 }
 

@@ -112,7 +112,8 @@ struct JobFiles::Selection {
 };
 
 Result<JobFiles> JobFiles::ask(Session& session, wire::AskResults request,
-                               std::optional<TaskRange> tasks) {
+                               std::optional<TaskRange> tasks,
+                               const std::function<bool()>& gives_up) {
   request.tasks = tasks;
   std::vector<wire::ResultFile> files;
   std::optional<wire::Answer> last;
@@ -127,8 +128,10 @@ Result<JobFiles> JobFiles::ask(Session& session, wire::AskResults request,
         files.clear();
         return request;
       });
-  if (Status waited = session.run_until([&] { return last.has_value(); }); !waited.ok())
+  if (Status waited = session.run_until([&] { return last || (gives_up && gives_up()); });
+      !waited.ok())
     return std::move(waited).error();
+  if (!last) return Error{Code::busy, "interrupted"};
   auto* results = std::get_if<wire::Results>(&*last);
   if (results == nullptr) return Session::unexpected(*last);
   for (const wire::ResultFile& file : files)
@@ -308,7 +311,8 @@ Result<artifact::Delivered> JobFiles::bring(const std::vector<artifact::Entry>& 
   for (const WantedFile& file : selection.files) files.push_back(entry_of(*file.listed, file.path));
   artifact::Sparing rules = sparing;
   allow_replacing_damaged(target, rules);
-  rules.is_known = known_to_job(session_, job_);
+  KnownFiles known(job_, session_, caught_signal_);
+  known.apply_to(rules);
   std::map<std::string, std::string> notices;
   const auto write = [&](const artifact::DeliveryLevel& part) {
     Result<artifact::Delivered> written = bring_level(selection, part, shows_progress);
@@ -321,6 +325,7 @@ Result<artifact::Delivered> JobFiles::bring(const std::vector<artifact::Entry>& 
     return written;
   };
   Result<artifact::Delivered> delivered = artifact::deliver_by_level(files, target, rules, write);
+  known.record_edited();
   notices_ = std::move(notices);
   if (delivered.ok()) {
     std::vector<artifact::Undelivered>& failed = delivered.value().failed;

@@ -1,20 +1,44 @@
 #pragma once
 
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
 #include "gpl/artifact/delivery.h"
+#include "gpl/client/delivered_files.h"
 #include "gpl/client/session.h"
 #include "gpl/core/id.h"
 
-/// Recognizes the local files that a job's download may replace. A file counts as unknown if the
-/// records that would identify it are lost or unreachable.
 namespace gpl::client {
 
-using IsKnown = decltype(artifact::Sparing::is_known);
+/// Recognizes the local files that a job's download may replace: earlier downloads, and files that
+/// the job received. A file is unknown if the records that identify it are lost or unreachable.
+class KnownFiles {
+ public:
+  explicit KnownFiles(JobId local_run) : job_(local_run) {}
+  /// Requests the listing of the job's source when it first needs it, and waits only briefly once
+  /// `signal` is set. Both references must outlive the object.
+  KnownFiles(JobId job, Session& session, const int& signal)
+      : job_(job), session_(&session), signal_(&signal) {}
 
-/// Accepts earlier downloads, and files that have the name and content of one in the job's source.
-/// Requests the source's listing when it first needs it. The session must outlive the function.
-IsKnown known_to_job(Session& session, JobId job);
+  /// Sets Sparing::is_known, which refers to this object.
+  void apply_to(artifact::Sparing& sparing);
+  /// Call this after the download. The job's version of a user's file may hold the only copy of
+  /// the user's data, so only a job that receives it may replace it again.
+  void record_edited() const { record_users_data(received_); }
 
-/// Accepts earlier downloads, and the files that were copied for the run.
-IsKnown known_to_local_run(JobId run);
+ private:
+  bool contains(const std::string& directory, const artifact::Entry& local);
+  bool is_in_source(const std::string& directory, const artifact::Entry& local);
+  void list_source();
+
+  JobId job_;
+  Session* session_ = nullptr;
+  const int* signal_ = nullptr;
+  DeliveredFiles delivered_;
+  std::optional<std::multimap<std::string, std::string>> source_;  ///< hashes, by name and size
+  std::vector<std::string> received_;                              ///< local paths
+};
 
 }  // namespace gpl::client

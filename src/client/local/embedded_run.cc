@@ -404,9 +404,11 @@ Results settle(const RunFolders& runs, const RunFolders::Run& run, const Submiss
       artifact::Sparing sparing =
           sparing_for_out(run.job, local_name(run.job), taken_at, request.follows_links,
                           spec.outputs, request.typed_outputs);
-      sparing.is_known = known_to_local_run(run.job);
+      KnownFiles known(run.job);
+      known.apply_to(sparing);
       Result<artifact::Delivered> delivered = artifact::deliver_through_gate(
           run.folder.files_path(), wanted, request.source, artifact::Handover::move, sparing);
+      known.record_edited();
       if (delivered.ok()) record_delivered(request.source, delivered.value().done);
       return delivered;
     };

@@ -52,7 +52,8 @@ Result<artifact::Delivered> deliver_checkpoint(const KeptRun& run,
 Result<artifact::Delivered> deliver_kept_run(const KeptRun& run,
                                              const std::vector<artifact::Entry>& wanted,
                                              const std::string& target, artifact::Sparing sparing) {
-  sparing.is_known = known_to_local_run(run.job);
+  KnownFiles known(run.job);
+  known.apply_to(sparing);
   const Result<posix::Fd> directory = posix::open_folder(run.files_path);
   const int files = directory.ok() ? directory.value().get() : -1;
   const std::string damaged =
@@ -99,6 +100,7 @@ Result<artifact::Delivered> deliver_kept_run(const KeptRun& run,
   if (!delivered.ok()) return delivered;
   record_delivered(target, delivered.value().done);
   Result<artifact::Delivered> unpacked = deliver_checkpoint(run, to_unpack, target, sparing);
+  known.record_edited();
   if (!unpacked.ok()) return unpacked;
   record_delivered(target, unpacked.value().done);
   artifact::Delivered& total = delivered.value();

@@ -265,8 +265,8 @@ void report_moved_aside(const std::vector<std::string>& paths, const Voice& voic
   std::vector<std::string> messages;
   messages.reserve(paths.size());
   for (const std::string& path : paths)
-    messages.push_back("the job never had your " + printable(path.substr(0, path.rfind(".gpl-"))) +
-                       ", and wrote its own. Yours is now " + printable(path));
+    messages.push_back("renamed your " + printable(path.substr(0, path.rfind(".gpl-"))) + " to " +
+                       printable(path) + ", because the job is not known to have received it");
   for (const std::string& message : limit_on_terminal(
            std::move(messages), "were renamed. To list them, run: find . -name '*.gpl-*-local*'"))
     voice.complain(message);

@@ -5,16 +5,19 @@ import functools
 import json
 import os
 import subprocess
+import warnings
 from typing import Any, Sequence
 
 from ._binary import Cluster, peers_option, program, variables, words_of
 from ._errors import Error
 
 
-def _gpl(*words: Any, cluster: Cluster = Cluster()) -> str:
+def _gpl(*words: Any, cluster: Cluster = Cluster(), warns: bool = False) -> str:
     done = cluster.run(*words, capture_output=True, text=True, errors="replace")
     if done.returncode:
         raise Error(done.stderr.strip())
+    if warns and done.stderr:
+        warnings.warn(done.stderr.strip(), stacklevel=3)
     return done.stdout
 
 
@@ -77,7 +80,8 @@ class Job:
 
     def get(self, *patterns: str, into: str = ".") -> None:
         """Download the output files that match `patterns` (default: all) into the directory `into`."""
-        _gpl("get", "--into", os.path.join(os.getcwd(), into), self.id, *patterns, cluster=self._cluster)
+        _gpl("get", "--quiet", "--into", os.path.join(os.getcwd(), into), self.id, *patterns, cluster=self._cluster,
+             warns=True)
 
 
 def job(id: int | str, *, peers: str | None = None) -> Job:

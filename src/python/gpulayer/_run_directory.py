@@ -2,10 +2,13 @@
 from __future__ import annotations
 
 import contextlib
+import filecmp
 import glob
+import itertools
 import os
 import shutil
 import stat
+import warnings
 from typing import NamedTuple
 
 from ._errors import Error
@@ -32,6 +35,16 @@ def _list_files(directory: str) -> dict[str, tuple[int, int]]:
     return found
 
 
+def _move_aside(path: str, replacement: str, job: int) -> None:
+    """Rename a file that the job never had, as a download does."""
+    if not os.path.isfile(path) or (os.path.isfile(replacement) and filecmp.cmp(path, replacement, shallow=False)):
+        return
+    names = (f"{path}.gpl-{job}-local{number if number > 1 else ''}" for number in itertools.count(1))
+    aside = next(name for name in names if not os.path.lexists(name))
+    os.rename(path, aside)
+    warnings.warn(f"renamed your {path} to {aside}, because the job did not receive it", stacklevel=2)
+
+
 class OnWorker(NamedTuple):
     """The values of hydra.sweep.dir and hydra.sweep.subdir in a job."""
     sweep: str
@@ -50,6 +63,7 @@ class RunDirectory:
         self._transit = f".gpl-hydra-{os.urandom(6).hex()}" if is_staged and not inside else None
         self._relative = inside or f"{self._transit}{self._path}"
         self._before = _list_files(self._path) if self._transit else {}
+        self._is_uploaded = False
         if not is_staged:
             self.on_worker = OnWorker(os.path.abspath(sweep), subdir, True)
         elif self._relative.endswith("/" + subdir):
@@ -67,13 +81,13 @@ class RunDirectory:
             with open(os.path.join(self._root, self._transit, ".gplignore"), "w") as file:
                 file.write("*\n")  # Other jobs must not upload it.
         if os.path.exists(os.path.join(self._path, marker)) and not relative_to(self._root, self._path):
-            options["stage"] = self._relative
+            options["stage"], self._is_uploaded = self._relative, True
             if self._transit:
                 shutil.copytree(self._path, os.path.join(self._root, self._relative), symlinks=True)
         return options
 
     def collect(self, job: int) -> None:
-        """Move the downloaded files into place. Like --out, this keeps a file that has changed since the submission."""
+        """Move the downloaded files into place. Like --out, this replaces only files that the job has received."""
         transit, self._transit = self._transit, None
         if not transit:
             return
@@ -87,7 +101,10 @@ class RunDirectory:
                     target = os.path.join(self._path, f"{name}.gpl-{job}" if name in changed else name)
                     os.makedirs(os.path.dirname(target), exist_ok=True)
                     # A move between file systems is a copy, which may fail halfway.
-                    os.replace(shutil.move(path, os.path.join(os.path.dirname(target), transit)), target)
+                    arrived = shutil.move(path, os.path.join(os.path.dirname(target), transit))
+                    if name in changed or not self._is_uploaded:
+                        _move_aside(target, arrived, job)
+                    os.replace(arrived, target)
         except OSError as error:
             raise Error(f"cannot move the run's files to {self.given}: {error}. The rest are in {source}") from None
         shutil.rmtree(os.path.join(self._root, transit), ignore_errors=True)
