@@ -696,7 +696,7 @@ SIGUSR1
 
 *--detach*
 	Run in the background. The command returns once the worker can take a job, or has failed
-	to start. Without a leader, it waits for 10 seconds at most. The default log is _peer.log_ in the state directory.
+	to start. Without a leader, it returns after 15 seconds, and the log has a warning. The default log is _peer.log_ in the state directory.
 
 *--log* _FILE_
 	Append the log to _FILE_ instead of standard error. At 8 MiB the log is renamed to

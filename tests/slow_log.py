@@ -36,7 +36,7 @@ def resume(listener, request):
         fcntl.ioctl(listener, RESPOND, struct.pack("QqiI", request, 0, 0, CONTINUE))
 
 
-def delay_syncs(listener):
+def delay_syncs(listener, delayed):
     while True:
         try:
             request, thread, descriptor = struct.unpack_from("QI20xQ", fcntl.ioctl(listener, RECEIVE, bytes(80)))
@@ -46,6 +46,7 @@ def delay_syncs(listener):
         with contextlib.suppress(OSError):
             path = os.readlink(f"/proc/{thread}/fd/{descriptor}")
         if "/peer/log/" in path:
+            delayed.set()
             threading.Timer(DELAY_SECONDS, resume, (listener, request)).start()
         else:
             resume(listener, request)
@@ -58,9 +59,10 @@ def main(command):
         if os.geteuid() == 0 and os.environ.get("CI") == "true":
             return reason
         print(reason, file=sys.stderr)
-    else:
-        threading.Thread(target=delay_syncs, args=(listener,), daemon=True).start()
-    return subprocess.call(command)
+        return subprocess.call(command)
+    delayed = threading.Event()
+    threading.Thread(target=delay_syncs, args=(listener, delayed), daemon=True).start()
+    return subprocess.call(command) or (0 if delayed.is_set() else "tests/slow_log.py: no peer has synced its log")
 
 
 if __name__ == "__main__":

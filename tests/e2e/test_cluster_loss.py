@@ -185,15 +185,18 @@ def test_a_peer_that_is_silent_for_a_while_loses_nothing(three):
     assert (client.returncode, out) == (9, numbers(1, 30)), err
 
 
-def test_without_a_majority_what_runs_ends_and_its_client_has_the_code(three):
+def test_without_a_majority_a_job_continues_and_its_end_waits_for_a_leader(three):
     leader = three.leader()
     one, two = three.followers()
     client = one.place.start("run", "--on", one.name, "--", "sh", "-c", numbered(25, 0.1, 4))
     assert client.stdout.readline() == b"0\n"
     leader.kill()
     two.kill()
-    out, err = client.communicate(timeout=30)
-    assert (client.returncode, out) == (4, numbers(1, 25)), err
+    assert b"".join(client.stdout.readline() for _ in range(1, 25)) == numbers(1, 25)
+    assert one.runs(1) and client.poll() is None
+    two.restart()
+    out, err = client.communicate(timeout=60)
+    assert (client.returncode, out) == (4, b""), err
 
 
 def test_output_and_results_are_there_while_the_home_is_dead(three):

@@ -51,7 +51,7 @@ def test_without_a_leader_status_says_that_it_may_be_out_of_date_and_run_waits(r
         shown = alone("status", "1")
         assert shown.returncode == 0 and b"running" in shown.stdout
         assert b"no leader has confirmed this status" in shown.stderr
-        assert client.poll() is None
+        assert any(b"only a leader can record its end" in line for line in client.stderr)
         for node in others:
             node.resume()
         assert client.wait(timeout=60) == 3

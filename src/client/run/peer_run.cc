@@ -14,6 +14,7 @@
 #include "client/run/input_feed.h"
 #include "gpl/client/build_watch.h"
 #include "gpl/client/call_output.h"
+#include "gpl/client/current_queue.h"
 #include "gpl/client/failed_save.h"
 #include "gpl/client/fetch.h"
 #include "gpl/client/grid_status.h"
@@ -196,6 +197,9 @@ class Attendance {
   posix::Timer signal_again_;
   Asked state_question_;
   Asked look_question_;
+  std::optional<bool> is_queue_current_ = true;  ///< absent while `queue_check_` is open
+  Asked queue_check_;
+  bool has_reported_no_leader_ = false;
   posix::Timer look_;
   ProgressLine progress_;
   std::optional<TransferWatch> transfers_;
@@ -259,6 +263,7 @@ Status Attendance::stay(wire::Question first, std::optional<JobId> job) {
   look_.cancel();
   question_.forget();
   look_question_.forget();
+  queue_check_.forget();
   not_taken_.reset();
   input_.reset();
   transfers_.reset();
@@ -324,6 +329,13 @@ void Attendance::look() {
   look_ = session_.loop().after(look_every, [this] { look(); });
   if (!session_.connected()) return;
   if (!job_) return;
+  if (is_queue_current_.has_value() && session_.level() >= wire::AskQueue::added_in) {
+    const bool is_leaderless = !*std::exchange(is_queue_current_, std::nullopt);
+    if (!std::exchange(has_reported_no_leader_, is_leaderless) && is_leaderless)
+      voice_.say("no leader is reachable. " + name_of_job(*job_) +
+                 " is not affected, but only a leader can record its end. See 'gpl status'");
+    queue_check_ = check_queue(session_, is_queue_current_);
+  }
   look_question_ = session_.ask(ask_about(*job_), [this](wire::Answer&& answer) {
     const auto* list = std::get_if<wire::JobList>(&answer);
     if (list != nullptr && !list->jobs.empty() && !ended_) listed(list->jobs.front());

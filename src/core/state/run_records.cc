@@ -106,7 +106,7 @@ void collect_setups(const State& state, const JobRecord& job, RunRecord& record)
   }
   while (next != running.end()) add_running();
   if (!record.setups.empty() || is_spread(*job.description)) return;
-  // A client sees a short job end before the state has recorded its start.
+  // The job may be running before the state has recorded its start.
   for_each_of(state.index.by_job, job.id, [&](AttemptId id) {
     const PlacedTasks& placed = *state.placed.find(id);
     record.setups.push_back({describe_setup(state, placed), placed.tasks});

@@ -70,10 +70,12 @@ bool holds_any(const wire::Question& request) {
 /// request about a single job follows the ListJobs that has selected the job.
 bool needs_current_state(const wire::Question& request) {
   using namespace wire;
-  return holds_any<ListJobs, AskQueue, AskCluster, AskExplanation, AskMembers, AskAuditTrail,
-                   AskTrustedMachines, AskUsage, AskPools, AskPoolLog, ControlPool, AskData,
-                   AskLoad, ClearHome, DrainPeer, ResumePeer, ForgetPeer, ChangeRules,
-                   LeaveCluster>(request);
+  // Without a query, it only tests that the peer responds.
+  if (const auto* list = std::get_if<ListJobs>(&request)) return !list->queries.empty();
+  return holds_any<AskQueue, AskCluster, AskExplanation, AskStatistics, AskLoad, AskData, AskUsage,
+                   AskMembers, AskAuditTrail, AskTrustedMachines, InviteMember, RevokeMember,
+                   SetQuota, AskPools, AskPoolLog, ControlPool, ClearHome, DrainPeer, ResumePeer,
+                   ForgetPeer, ChangeRules, LeaveCluster>(request);
 }
 
 }  // namespace

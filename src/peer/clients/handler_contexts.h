@@ -192,7 +192,6 @@ struct ForgetContext {
   Mesh& mesh;
   FarSessions& far;
   ReplicatedState& replicated;
-  LocalAttempts& attempts;
   FileCopies& file_copies;
   ResultStore& results;
   JobDeletion& deletion;
@@ -200,7 +199,6 @@ struct ForgetContext {
 
 struct StatusContext {
   const LocalPeer& local;
-  ClusterEvents& events;
   PeerNames& names;
   Mesh& mesh;
   ReplicatedState& replicated;

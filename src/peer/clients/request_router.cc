@@ -84,13 +84,11 @@ RequestRouter::RequestRouter(const LocalPeer& local, Cluster& cluster, Storage& 
                       cluster.mesh(),
                       cluster.far(),
                       cluster.replicated(),
-                      storage.attempts(),
                       execution.file_copies(),
                       results.store(),
                       deletion_},
       status_context_{
           local,
-          cluster.events(),
           cluster.names(),
           cluster.mesh(),
           cluster.replicated(),

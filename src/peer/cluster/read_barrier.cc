@@ -79,8 +79,9 @@ void ReadBarrier::poll() {
   for (Read& read : std::exchange(reads_, {})) {
     const bool is_current = state != nullptr && read.index && read.index->epoch == state->epoch() &&
                             replicated_.consensus().applied() >= read.index->last;
-    if (read.done &&
-        (is_current || state == nullptr || is_overdue(reads_.empty() ? read : reads_[0])))
+    const bool gives_up =
+        state == nullptr || is_overdue(read) || (!reads_.empty() && is_overdue(reads_.front()));
+    if (read.done && (is_current || gives_up))
       finished.emplace_back(std::exchange(read.done, {}), is_current);
     if (!is_current && (read.done || reads_.empty())) reads_.push_back(std::move(read));
   }
