@@ -67,7 +67,8 @@ def populate_level_4(admin, ana):
 def populate_level_5(admin, ana):
     ok(ana, "submit", "--nodes", "2", "--array", "0-1", "--out", "r*", "--", "sh", "-c",
        "echo $GPL_TASK_ID | tee r$GPL_TASK_ID.$RANK")
-    ana.bash("mkdir -p project/sub && cd project && echo lib | tee lib >sub/own && git init -q && git add .", check=True)
+    ana.bash("mkdir -p project/sub && cd project && echo lib | tee lib >sub/own && git init -q && git add .",
+             check=True)
     ok(ana, "submit", "--checkpoint", "*.ckpt", "--out", "../above", "--", "sh", "-c", IN_PROJECT,
        cwd=ana.work / "project" / "sub")
     assert ana("wait", GANGS, PROJECT).returncode == 3

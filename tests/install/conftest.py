@@ -10,7 +10,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 # The build dependencies of docs/installing.md, then what pip and the systemd tests need.
 PACKAGES = ["libc6-dev", "binutils", "ninja-build", "libasio-dev", "libcli11-dev", "nlohmann-json3-dev",
             "libmsgpack-cxx-dev", "libtomlplusplus-dev", "libxxhash-dev", "libpugixml-dev", "libsodium-dev",
-            "libzstd-dev", "libhttp-parser-dev", "libutf8proc-dev", "libutfcpp-dev", "libprotozero-dev", "libjs-chart.js",
+            "libzstd-dev", "libhttp-parser-dev", "libutf8proc-dev", "libutfcpp-dev", "libprotozero-dev",
+            "libjs-chart.js",
             "git", "python3-venv", "systemd", "dbus"]
 
 
