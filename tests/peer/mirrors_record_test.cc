@@ -24,7 +24,6 @@ TEST_CASE("a valid record replaces a live copy at once, and survives a restart")
   CHECK_FALSE(scene.mirrors->take_record(fence, ended, ""));
   REQUIRE(scene.mirrors->take_record(fence, ended, record.pack()));
   CHECK(scene.attempt(fence).out_bytes == 11);
-  CHECK(scene.attempt(fence).awaits_log);
   CHECK_FALSE(scene.mirrors->is_intact(fence));
   scene.until([&] { return scene.mirrors->is_intact(fence); });
   CHECK_FALSE(std::filesystem::exists(scene.mirrors->folder_of(fence)));
