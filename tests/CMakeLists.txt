@@ -7,6 +7,8 @@ set_property(DIRECTORY PROPERTY EXCLUDE_FROM_ALL ON)
 add_compile_options(-O0 -fno-sanitize=undefined "SHELL:-U _FORTIFY_SOURCE")
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   add_compile_options(-fno-sanitize=fuzzer-no-link)
+  # Debian's doctest and RapidCheck would cause thousands of these.
+  add_compile_options(-Wno-c2y-extensions -Wno-cpp -Wno-deprecated-declarations)
 endif()
 add_custom_target(unit_tests)
 add_library(test_main OBJECT main.cc)
