@@ -202,6 +202,8 @@ TEST_CASE("a worker reports its version only once the cluster supports that fiel
   PeerOffer offer = offer_named("lab1");
   offer.version = "0.2.0";
   worker.offers(offer);
+  CHECK_FALSE(worker.is_offer_recorded(cluster.state));  // its keeper may be another one
+  worker.keeper_listed("life 1");
   CHECK(worker.is_offer_recorded(cluster.state));
   cluster.fine(command::SetFeatureLevel{newest, cluster.now()});
   CHECK_FALSE(worker.is_offer_recorded(cluster.state));
