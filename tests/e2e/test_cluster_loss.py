@@ -193,7 +193,7 @@ def test_without_a_majority_a_job_continues_and_its_end_waits_for_a_leader(three
     leader.kill()
     two.kill()
     assert b"".join(client.stdout.readline() for _ in range(1, 25)) == numbers(1, 25)
-    assert one.runs(1) and client.poll() is None
+    assert one.job(1)["state"] != "ended" and client.poll() is None
     two.restart()
     out, err = client.communicate(timeout=60)
     assert (client.returncode, out) == (4, b""), err

@@ -42,6 +42,7 @@ def test_without_a_leader_status_says_that_it_may_be_out_of_date_and_run_waits(r
         gate = Gate(run)
         client = alone.place.start("run", "--on", alone.name, "--", "sh", "-c", f"echo a; {gate.wait}; echo b; exit 3")
         assert client.stdout.readline() == b"a\n"
+        eventually(lambda: alone.runs(1))
         assert alone("status", "1").stderr == b""
         for node in others:
             node.pause()
