@@ -211,8 +211,7 @@ The object has *schema* (1), *total* (the number of runs before *--limit*), *pro
 - A CSV file must not change its header. gpl scans all of it for that.
 - Jobs with *--no-stage* have no metrics, because gpl does not store their files.
 - A local run is known only while it has files that *--out* has not delivered.
-- Every peer that holds a metrics file needs gpl 0.3.0, or 0.4.0 for series, and has 12
-  seconds to respond.
+- Every peer that holds a metrics file has 12 seconds to respond.
 
 # EXAMPLES
 

@@ -19,8 +19,7 @@ The session holds its resources until *gpl-cancel*(1), *--time-limit* or
 but not the programs that have detached from them. A session ends with its machine.
 
 The worker needs OpenSSH's sshd, ssh-keygen and sftp-server, and an account with a working
-shell. The system's ssh service need not run. This machine needs ssh and ssh-keygen. The
-whole cluster needs gpl 0.3.0.
+shell. The system's ssh service need not run. This machine needs ssh and ssh-keygen.
 
 Under root, as in many containers, sshd needs an account that is not locked and the
 capability SYS_CHROOT. Terminals may also need AUDIT_WRITE. gpl warns if only they fail.
@@ -122,8 +121,7 @@ machines ran gpl 0.4.0 cannot follow either, and *--sync* warns when it is out o
 
 New and changed files in the session's directory are copied to another machine every 3
 seconds, and when the session ends. The interval grows to a minute in a very large
-directory. Until all machines run gpl 0.4.0, the copy is made only after the end.
-A session with *--no-stage* has none.
+directory. A session with *--no-stage* has none.
 
 The copy holds files of up to 16 MiB, and 64 MiB in total. A file counts as at least 4 KiB.
 Beyond the total, the top-level directories get equal shares, and their smallest files come

@@ -25,7 +25,7 @@ _JOB_ has the same forms as in *gpl-get*(1). *all* skips jobs that have not ende
 	Also delete the jobs' logs, and their staged input files unless another job uses them.
 	*gpl logs* and *gpl rerun --as-it-was* then fail for these jobs. An interrupted upload may have
 	to start again afterwards. A machine that neither ran a job nor keeps a copy for it may
-	have cached its inputs. It deletes them too, unless it is unreachable, runs 0.3.0 or is in a
+	have cached its inputs. It deletes them too, unless it is unreachable or is in a
 	cluster of more than 16 machines.
 
 *--everyone*

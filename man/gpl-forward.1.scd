@@ -90,7 +90,6 @@ encryption.
   Otherwise the forward prints a warning, and so does each job on the machine that uses the
   address through *--service*. A program that waits for a response, or only half-closes, is
   not affected.
-- A job that runs under the keeper of *gpl* 0.1.0 cannot be reached.
 
 For the number of connections, see LIMITS in *gpl*(1).
 

@@ -187,8 +187,7 @@ command created it and you have not changed it. The deletion waits until all oth
 are on disk. Nothing is deleted for an attempt that was restarted or has no files left, or
 while some files cannot be listed.
 
-A local run or a job with *--no-stage* cannot be followed. Peers older than 0.3.0 send
-whole files.
+A local run or a job with *--no-stage* cannot be followed.
 
 # SOURCE
 

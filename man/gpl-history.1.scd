@@ -51,7 +51,7 @@ each job in memory.
 
 *--keep-jobs* _N_
 	Keep a job until _N_ later jobs have ended, from 1000 to 200000. The default is 20000.
-	An array counts as one job, and so does a Python call. From feature level 5 on, a call
+	An array counts as one job, and so does a Python call. A call
 	that was not spawned counts only against other such calls. Only for administrators.
 
 *--peers* _HOST_[:_PORT_],...

@@ -28,8 +28,7 @@ that have not ended. See JOBS in *gpl*(1).
 
 *--lock*
 	Allow only administrators to release or update the job. Its owner can still cancel it,
-	and submit or rerun it as a new job; *gpl-quota*(1) limits a person. Only for administrators, and needs
-	feature level 5.
+	and submit or rerun it as a new job; *gpl-quota*(1) limits a person. Only for administrators.
 
 *--everyone*
 	Make *last* and *all* include other users' jobs.

@@ -14,8 +14,8 @@ gpl-init - set up a cluster on your servers through ssh
 needs an ssh login on each, but no root access. This machine stays a client: it gets no key,
 and the queue continues while it is offline. SSH in *gpl*(1) describes the addresses.
 
-. On each host without gpl 0.2.0 or newer, it copies a binary to _~/.local/bin/gpl_.
-  Only *--upgrade* replaces a file.
+. On each host without this release of gpl, it copies a binary to _~/.local/bin/gpl_.
+  Only *--upgrade* replaces a file, or accepts a peer of an earlier release.
 . It looks for your account's peer on each host, or else for a system worker that you may
   use. A running peer is left as it is. Your stopped peer is started. If no
   host has a peer, the first one creates a cluster. Peers of different clusters are an error.
@@ -39,7 +39,7 @@ with *--upgrade*, the job *gpl-init* runs only if a host is added.
 
 Rented containers often have the same private address, and only mapped ports. A host that
 cannot reach the cluster is linked to each earlier host in one of two ways. The links belong
-to the hosts, and need gpl 0.4.0 there.
+to the hosts.
 
 A public address
 	*--address* names the address and port that the provider maps to a host's port 7457. The
@@ -62,14 +62,24 @@ repeat *gpl init*. That also restores a lost line in _authorized_keys_. *gpl ini
 
 # UPGRADING
 
-*--upgrade* replaces _~/.local/bin/gpl_ on one host at a time, the leader's last, and runs
-*gpl worker restart* there. It waits up to 30 seconds until the peer has rejoined, and stops
-at the first failure. Jobs keep running. The upgrade of the last peer is permanent, unless one
-has *max_feature_level* in its *gpl.toml*(5).
+*--upgrade* has three steps. Jobs keep running, and the command can be repeated after an
+interruption. It cannot be undone; _docs/upgrading.md_ has the whole procedure.
 
-Another build of the same version counts as an upgrade. An older version is never installed.
+. It copies the binary to _~/.local/bin/.gpl.next_ on each host, and checks the host with it.
+  If any check fails, it deletes the copies, and changes nothing.
+. It renames each copy to _~/.local/bin/gpl_.
+. It runs *gpl worker restart* on all hosts at the same time, starts stopped peers, and
+  waits up to 30 seconds for a leader.
+
+Each host must be reachable, the new gpl must accept its configuration and its worker's
+options, and a machine older than 0.4.0 must be idle. Unless only the last digit of the
+version changes, the hosts must include every reachable peer. Pause pools, and stop the
+workers of other accounts.
+
+Another build of the same version counts as an upgrade, but keeps the running keeper. An older version is never installed.
 A gpl at another path, or behind a symbolic link, is not replaced; once you have upgraded
-it, the command restarts its worker. The system worker is upgraded with its package.
+it, the command restarts its worker. The system worker is upgraded with its package, and
+restarted by root.
 
 _~/.local/share/gpl/init_ has hard links to the copied binary and to the one that it
 replaced, which machines with the same home directory may still be running.
@@ -83,7 +93,7 @@ It turns lingering off if *gpl init* has turned it on. Finally it removes the ho
 its history and logs.
 
 Stopped peers are started first. Nothing is removed if a host is unreachable, runs a job or has
-gpl 0.3.0 or older, if only machines with the role worker would remain, or if the cluster would
+another release, if only machines with the role worker would remain, or if the cluster would
 end with unfinished jobs. Repeat the command after an interruption.
 
 Results that nobody has downloaded, and that no other machine takes, become local runs on
@@ -113,7 +123,7 @@ Under WSL2, the worker stops with its jobs after the last WSL terminal closes. S
 *gpl init*.
 
 A stopped peer without a service gets its last options and CUDA_VISIBLE_DEVICES again, and a
-coordinator stays one. gpl 0.3.0 did not record them. An installed service has its own options.
+coordinator stays one. An installed service has its own options.
 
 gpl cannot detect other site policies, such as a script that ends long-running processes or
 a home directory that is available only during a login.

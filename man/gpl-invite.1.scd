@@ -12,7 +12,7 @@ gpl-invite - print a ticket with which a person or machine joins the cluster
 
 *gpl invite* prints a single-use ticket on standard output, for *gpl-join*(1). Whoever uses
 it first becomes _NAME_, so send it over a private channel. *gpl-revoke*(1) cancels it. Only
-administrators can invite, and all peers must run *gpl* 0.2.0 or later.
+administrators can invite.
 
 Each device needs its own ticket. Devices that join under one name are one user, and have
 the same role. A former member's name keeps its jobs, logs, files, homes, quota and
@@ -57,7 +57,6 @@ remain:
   subject's files and variables.
 - Encryption starts when you first invite a worker or add a pool. The values of earlier jobs are
   readable until the cluster forgets those jobs and compacts its log.
-- Until every machine runs gpl 0.3.0 or later, nothing is encrypted, and a hash gives access to files.
 - The rest of a job's description is readable: its command line, *--notify* command, name, paths,
   launcher settings and error messages, the names of its variables and function, and the total size
   of the encrypted values.

@@ -19,8 +19,7 @@ jobs, checkpoints, logs and output files, including those that *--out* does not 
 with the role worker, or without room, takes no copies. The hand-over ends when it has made
 no progress for 30 seconds. The command then fails if an unfinished job would lose data.
 Otherwise it names the last copies that it deletes, for up to 20 jobs, apart from files that
-were downloaded. Below feature level 4, only logs and
-*--out* files are handed over, and only from the machine that produced them.
+were downloaded.
 
 A leaving peer accepts no results from ephemeral workers. The hand-over of those that it
 already has waits until their worker has reported the end of the task.

@@ -15,7 +15,7 @@ gpl-metrics - print metrics in Prometheus's format
 
 A value that is unknown has no sample. That includes the measurements of a peer that does
 not respond within a second. If several peers have the same name, the label *peer* is
-_NAME_/_ID_. A peer of gpl 0.1.0 provides only the state of the cluster, its peers and GPUs.
+_NAME_/_ID_.
 
 # OPTIONS
 
@@ -80,6 +80,9 @@ All but the first have the labels *peer* and *gpu*.
 *gpl_jobs_ended_total*{source, outcome}
 	The outcomes are succeeded, failed, cancelled, timed_out and lost. An array counts
 	once, with the outcome of its first failed task.
+
+*gpl_background_tasks*{source}
+	The disk operations and second copies that are due or in progress on the responding peer.
 
 *gpl_gpu_allocated_seconds_total*{user}, *gpl_cpu_allocated_seconds_total*{user}
 	Reserved time, as in *gpl-usage*(1).

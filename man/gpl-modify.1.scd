@@ -48,7 +48,7 @@ that have not ended. See JOBS in *gpl*(1).
 	Keep the job's owner from raising the new *--time-limit*, *--priority*, *--array* or
 	*--replicas*. The owner can still lower them. An administrator's later change of a value
 	without *--lock* unlocks it. Only administrators can update a locked service. A new job,
-	also from *gpl-rerun*(1), has no locks. Only for administrators, and needs feature level 5.
+	also from *gpl-rerun*(1), has no locks. Only for administrators.
 
 *--everyone*
 	Make *last* and *all* include other users' jobs.

@@ -24,13 +24,12 @@ terminal omits columns, starting with the memory. A second table lists any reser
 
 ```
 PEER  STATE    PART     ADDRESS        GPUS IN USE  LABELS  VERSION
-lab1  up 3h    leader   10.0.0.7:7457  1/2 cuda     -       0.2.0
-lab2  drained  learner  10.0.0.8:7457  -            rack=2  0.1.0
+lab1  up 3h    leader   10.0.0.7:7457  1/2 cuda     -       0.5.1
+lab2  drained  learner  10.0.0.8:7457  -            rack=2  0.5.0
 ```
 
 _VERSION_ is the release of each peer, followed by that of its keeper while an older one
-still runs jobs. A peer of *gpl* 0.1.0 reports no versions ("-"). At feature level 1, the
-versions of unreachable peers and of other machines' keepers are not known either.
+still runs jobs.
 
 _PEER_ is a name, or an ID if several peers have that name. The default is the queried
 peer: this machine's, or else the one that *gpl-run*(1) would connect to. The subcommands
@@ -39,7 +38,6 @@ _PEER_ has no default.
 
 _TIME_ is *now*, a duration such as *2h*, or a local time: _YYYY-MM-DD_, _HH:MM_[:_SS_] of
 today, or both. It must not be in the past. A duration is at most 36,500 days.
-Deadlines and reservations need feature level 5.
 
 # COMMANDS
 
@@ -47,8 +45,8 @@ Deadlines and reservations need feature level 5.
 	Make _HOST_ a worker of the cluster, using *ssh*(1). Only administrators can add a
 	machine. _HOST_ must be able to connect to the queried peer's port.
 
-	_HOST_ needs a *gpl* on its PATH or in _~/.local/bin_. It must be 0.2.0 or newer, and
-	support the cluster's feature level. If there is none, this binary is
+	_HOST_ needs a *gpl* on its PATH or in _~/.local/bin_. Its version may differ from this
+	one only in the last digit. If there is none, this binary is
 	copied to _~/.local/bin/gpl_. That requires the same operating system and architecture,
 	or *--binary*.
 	The copy is checked with *sha256sum*(1) and then renamed. An existing file is not
@@ -72,7 +70,7 @@ Deadlines and reservations need feature level 5.
 
 	With a _GPU_, such as *cuda:1*, drain only that card. The command returns when the card
 	has no tasks and the worker has stopped sampling it, so that it can be reset. Jobs that
-	fit only on that card wait. This needs feature level 4.
+	fit only on that card wait.
 
 	Root and the worker's account can always drain their own machine, even if it has the
 	role worker.

@@ -244,7 +244,7 @@ template together 32 KiB. Pools consider the first 4,096 jobs of the queue.
 - Time limits assume that the clocks of the permanent peers agree.
 - Workers must reach every peer that can become the leader, directly or through a relay;
   see *gpl-worker*(1).
-- Jobs that were queued below feature level 3 do not run in pools.
+- Jobs that were queued while a peer still ran *gpl* 0.1.0 do not run in pools.
 
 # EXIT STATUS
 

@@ -6,7 +6,7 @@ gpl-protocol - the wire protocols of gpl clients, peers and keepers
 
 # DESCRIPTION
 
-*gpl* uses three protocols. This page describes feature level 5 of each; see *VERSIONS*.
+*gpl* uses three protocols. See *VERSIONS* for their numbers.
 
 Client protocol
 	A client (any *gpl* command) sends requests to a peer. It reaches the local peer
@@ -18,7 +18,8 @@ Link protocol
 
 Keeper protocol
 	A peer controls its _keeper_ through the Unix socket _keeper.sock_. The keeper is
-	the process that supervises the jobs and outlives the peer.
+	the process that supervises the jobs and outlives the peer. A keeper that starts beside an
+	earlier one uses _keeper.N.sock_.
 
 TCP connections are encrypted and start with a *HANDSHAKE*. On a Unix socket, the first
 frame starts at the first byte.
@@ -81,82 +82,25 @@ size of the input.
 
 # VERSIONS
 
-The first message from a client, peer or keeper is a hello with the oldest and newest
-protocol that it supports. Both sides then use the newest protocol that they have in
-common. If there is none, the side that detects this closes the connection and reports
-both versions of *gpl* to its user. A message before the hello, or a second hello, is
-rejected. Over TCP, the handshake has already negotiated a protocol; a link negotiates no
-other.
+The first message from a client, peer or keeper is a hello with its protocol number and its
+version of *gpl*. A message before the hello, or a second hello, is rejected.
 
-Each protocol corresponds to a _feature level_:
+Clients and peers need the same protocol number, which is 6. A patch release keeps the number.
+On a mismatch, the connection is refused with a message that names both versions and the command
+that upgrades the older side. A peer of another protocol counts as unreachable.
 
-[[ *Level*
-:[ *Release*
-:[ *Client protocol*
-:[ *Keeper protocol*
-|  1
-:  0.1.0
-:  1
-:  8
-|  3
-:  0.2.0
-:  3
-:  10
-|  4
-:  0.3.0
-:  4
-:  11
-|  5
-:  0.4.0
-:  5
-:  12
+A client with a lower number gets refused in place of the hello, and one with a higher number gets
+the hello. A link hello with another number gets link refused, after a hello if its number is higher.
 
-Level 2 is not used. A link uses the lower of the levels in its two hellos.
+The keeper protocol is 12. Its messages that control a running attempt never change, so that a
+peer can finish the attempts of an earlier keeper. See *KEEPER PROTOCOL*.
 
-Level 3 adds the versions and levels of peers and keepers, typed status fields, the
-submitter's name and umask, inputs from other jobs, batch scripts, long commands,
-task-by-task dependencies, services, tunnels, quotas, usage, preemption, members, notifications,
-limits, job accounts, pools, ephemeral workers, actors, packed calls,
-and a record of the peers that hold each
-task's results. It also changes three rules of the state machine:
-the wording of the messages in outcomes,
-the pause after a peer could not start a task, and that a job which never ran does not
-satisfy a _fail_ dependency.
+A stored message keeps its number, and a stored struct keeps its fields. New alternatives,
+enumeration values and fields are appended. On this page, _field+_ marks an appended field. It is
+omitted if it and all later fields have their default values (0, false, empty or nil).
 
-For users, level 3 also adds large files that are stored in one piece, *--on-loss
-restart*, key rotation, large values outside of pickles, the check of framework builds,
-integrated and exclusive GPUs, the contents and project settings of Python environments,
-and the launchers accelerate and deepspeed. Each job records the level at which it was
-submitted.
-
-Level 4 adds singularity, Docker, tests of container runtimes,
-faulty, busy and drained GPUs and their topology, waiting for a GPU driver,
-unified memory in reservations, the places where a job fails, *--exclude*, the repair of
-copies, the hand-over in *gpl leave*, *--grace*, *--signal*, *gpl rerun --resume*, *--out*
-files in checkpoints, editable installs on the submitting machine, *gpl data prune*,
-disk usage, relayed and sparse links, port tests, *vote*, refunds of downtime, *--min-ready*,
-*--update-timeout*, overlapping moves of replicas, warnings to jobs, the loop's delay,
-the GPU idle limit, log keys, proofs of checkpoints, jobs that are assigned ahead, and streamed values of calls.
-
-Level 5 adds layered inputs, files for each task, patterns and generations of checkpoints,
-job layouts, *--same-path*, copies of the edits in sessions, a record of spawned calls in the history, and
-the status of a peer that is restored or has not caught up, device keys through ssh, and the
-private queue's shells and job numbers. It also adds access rules, deadlines of drains,
-limits for each job in quotas, the authors and locks of changes, daily usage, and the homes of
-job accounts.
-
-A released message keeps its number, and a released struct keeps its fields. A new
-alternative, enumeration value or field is appended and has a level. On this page,
-_field@3_ marks a field that was added at level 3. An added field is omitted if it and all
-later fields have their default values (0, false, empty or nil). A value that uses no new
-feature therefore keeps its old encoding.
-
-A response omits everything above the reader's level. A request omits only the fields that
-*gpl* fills in itself. A request that uses a newer option is refused, and the error names
-the machine to upgrade. Nothing above the cluster's level is proposed for the log.
-
-A reader skips unknown fields at the end of a struct marked _(+)_. Hellos rely on this,
-because they are sent before a level is negotiated.
+A reader skips unknown fields at the end of a struct marked _(+)_. These are the hellos, whose
+form is the same in all releases.
 
 # KEYS
 
@@ -342,7 +286,7 @@ belongs to the fingerprint of the client's static key (see *KEYS*), whichever pe
 role key the client uses. A client must keep its static key pair to keep access to its
 jobs.
 
-At level 5, a job that is submitted through ssh also belongs to the key of *prove device*.
+A job that is submitted through ssh also belongs to the key of *prove device*.
 
 ## Relays
 
@@ -392,14 +336,14 @@ Final response
 
 # CLIENT REQUESTS
 
-*0 hello* (oldest protocol, newest protocol, version, user@3, job level@5, challenge@5) _(+)_
+*0 hello* (oldest protocol, newest protocol, version, user+, unused+, challenge+) _(+)_
 	Response: hello. _Version_ is the version of *gpl*, for display. A client on
 	another machine sets _user_ to "NAME@HOST". The peer keeps its first 128 bytes for
 	listings. It does not verify the name and never uses it for authorization. On the
 	Unix socket, the peer ignores _user_ and gets the user from the kernel.
 
 *1 ask chunks* (chunks...,
-upload bytes@5, forward for?@5)
+upload bytes+, forward for?+)
 	Asks which of these chunks (32-byte IDs) are missing from the peer's store.
 	Response: chunks missing.
 	A request without chunks is refused, as by a full peer, unless _upload bytes_ would fit.
@@ -407,7 +351,7 @@ upload bytes@5, forward for?@5)
 	the chunks of large files to that job's likely second holder. _Upload bytes_ then
 	applies only to that holder, which refuses unless it has that much space to spare.
 
-*2 put chunks* (bundle, file@3, index@3)
+*2 put chunks* (bundle, file+, index+)
 	Uploads up to 4096 chunks of at most 4 MiB in total. The bundle starts with one
 	byte: 1 if the rest is a single zstd frame, otherwise 0. Each chunk follows as its
 	ID, its size (4 bytes, big-endian) and its data. There is no response. If a chunk
@@ -426,7 +370,7 @@ upload bytes@5, forward for?@5)
 	starts a new tree. A committed tree is not garbage-collected while this connection
 	is open.
 
-*5 submit job* (request, job, secrets..., attached, again, packages@4, is in burst@5)
+*5 submit job* (request, job, secrets..., attached, again, packages+, is in burst+)
 	Submits a job. The client must first commit the job's trees on this connection, or
 	get tree kept for them. Only an administrator may name any other stored tree.
 	_Request_ is a random idempotency key: repeating it yields the same job and the
@@ -440,7 +384,7 @@ upload bytes@5, forward for?@5)
 	Python environment. It is ignored if it exceeds 32 KiB.
 	With _is in burst_, the job may wait briefly to share a log entry with further ones.
 
-*6 follow* (job, tasks?, from..., live, attached, last bytes?, confirms@3, ran on@3)
+*6 follow* (job, tasks?, from..., live, attached, last bytes?, confirms+, ran on+)
 	Streams a job's output, one attempt after another. For an array, streams the
 	output of all tasks, or of _tasks_, as they write it. Each stream starts at its
 	position in _from_. A stream without a position starts at its beginning, or with
@@ -468,7 +412,7 @@ upload bytes@5, forward for?@5)
 	Responses: job ended for each job as it ends, then done. A job that is no longer
 	known counts as ended. With a single job, _tasks_ selects the tasks to wait for.
 
-*9 list jobs* (queries..., details, filter?@3, records@4)
+*9 list jobs* (queries..., details, filter?+, records+)
 	Lists the jobs that match any query, once each, ordered by ID. Responses: job
 	list, with up to 500 jobs each, or up to 50 with _details_, sent as fast as the
 	client reads them. With _records_, each description comes with its run record.
@@ -476,8 +420,8 @@ upload bytes@5, forward for?@5)
 *10 ask cluster* ()
 	Response: cluster status.
 
-*11 ask explanation* (job?, requirement, time limit?@3, estimates start@5,
-is preemptible?@5)
+*11 ask explanation* (job?, requirement, time limit?+, estimates start+,
+is preemptible?+)
 	Asks why a job is waiting, or where a job with _requirement_ would run. Response:
 	explained. Without a job, access rules and the quota's limits for each job apply only if
 	_is preemptible_ is present.
@@ -485,14 +429,14 @@ is preemptible?@5)
 *12 cancel job* (job, tasks?)
 	Response: done, also if the job was already cancelled.
 
-*13 hold job* (job, locks@5)
+*13 hold job* (job, locks+)
 	_Locks_ is as in hold. Response: done.
 
 *14 release job* (job)
 	Response: done.
 
-*15 rerun job* (request, job, again, tasks..., after...@3, parent@4, resumes@4,
-description?@4, secrets...@4, replaced paths...?@4, packages@4, shell?@5)
+*15 rerun job* (request, job, again, tasks..., after...+, parent+, resumes+,
+description?+, secrets...+, replaced paths...?+, packages+, shell?+)
 	Submits a new job with the same description and tree, but with _after_ and _parent_
 	instead of its own. _Tasks_ limits an array to those ranges. A job that had
 	secrets is refused. _Again_ is as in submit job, and _resumes_ as in checkpoint wish.
@@ -502,7 +446,7 @@ description?@4, secrets...@4, replaced paths...?@4, packages@4, shell?@5)
 	below these paths. _Packages_ is as in submit job.
 	Response: submitted.
 
-*16 signal task* (job, task, signal, target@4)
+*16 signal task* (job, task, signal, target+)
 	Signals the process group of the running attempt. Here and in outcomes, signals have
 	the numbers of Linux. Response: done, or refused if no
 	attempt is running.
@@ -526,8 +470,8 @@ description?@4, secrets...@4, replaced paths...?@4, packages@4, shell?@5)
 	request: the command is terminated and no more responses are sent. It also cancels
 	a follow, follow attempt, wait for, watch routes or open tunnel.
 
-*20 ask results* (job, task?, attached, so far, tasks?@3, only stored@3, source@4,
-below@5, with earlier@5)
+*20 ask results* (job, task?, attached, so far, tasks?+, only stored+, source+,
+below+, with earlier+)
 	Lists the job's stored output files. Response: results, once the job has ended and
 	its files are known. With _so far_, the response is immediate and includes the
 	files of running attempts. The peer waits 5 seconds for an unreachable peer that
@@ -540,18 +484,18 @@ below@5, with earlier@5)
 	_With earlier_ adds the versions that a resumed
 	attempt has replaced, below gpl-earlier.
 
-*21 fetch file* (job, task, path, offset, size bytes, only digest@4)
+*21 fetch file* (job, task, path, offset, size bytes, only digest+)
 	Reads up to _size bytes_, at most 1 MiB, of one output file. Response: file piece.
-	At level 3, clients use it only for a file that has no _stored file_.
+	Clients use it only for a file that has no _stored file_.
 	With _only digest_, the piece has the hash of its data in place of the data.
 
-*22 forget files* (job, task, paths..., only fetched@3, attempt?@3)
+*22 forget files* (job, task, paths..., only fetched+, attempt?+)
 	Reports that *--out* delivered these files, or with _only fetched_ that *gpl get*
-	downloaded them. Files of attempts after _attempt_ are not meant. A peer of
-	gpl 0.1.0 deletes the files. At level 5, _only fetched_ without paths reports that the
+	downloaded them. Files of attempts after _attempt_ are not meant.
+	_Only fetched_ without paths reports that the
 	value of a spawned call was read, and also goes to the leader. Response: done.
 
-*23 drain peer* (peer, wait, device@4, deadline?@5, lists jobs@5, by@5)
+*23 drain peer* (peer, wait, device+, deadline?+, lists jobs+, by+)
 	Stops assigning new tasks to a peer. _Peer_ is a name, an ID of 16 hex digits if
 	the name is ambiguous, or "" for the peer that receives the request. Response:
 	done. With _wait_, done is sent once nothing runs there, and refused is sent if
@@ -560,21 +504,21 @@ below@5, with earlier@5)
 	_Deadline_ is a duration from now. With _lists jobs_, a job list of up to 500 remaining
 	jobs precedes the last response. _By_ counts only from a peer that relays the request.
 
-*24 resume peer* (peer, device@4)
+*24 resume peer* (peer, device+)
 	Without a _device_, the peer's drained cards are resumed too. Response: done.
 
-*25 leave cluster* (end jobs, force@4)
+*25 leave cluster* (end jobs, force+)
 	Removes the receiving peer from the cluster. It exits after sending done. Without
 	_end jobs_, the request is refused while jobs run on the peer. The last peer of a
 	cluster refuses while any job is unfinished. Without _force_, it is refused if an
 	unfinished job would lose data, or if unfetched last copies cannot be kept as local runs.
-	At level 4, handing over may precede the response.
+	Handing over may precede the response.
 
 *26 ask health* ()
 	Response: health.
 
-*27 follow attempt* (attempt, job, task, out bytes, err bytes, attached, delivers@3,
-takes record@5, batch...@5)
+*27 follow attempt* (attempt, job, task, out bytes, err bytes, attached, delivers+,
+takes record+, batch...+)
 	Peers only. Streams the output of one attempt on the receiving peer, starting at
 	these offsets. Responses: output, then attempt over. The response is refused if
 	the peer has nothing of the attempt. _Delivers_ means that an attached
@@ -587,7 +531,7 @@ takes record@5, batch...@5)
 	Peers only. Reads the manifest of a complete tree, starting at _offset_. Response:
 	tree piece, or refused.
 
-*29 fetch chunks* (chunks..., transfer, results?@3)
+*29 fetch chunks* (chunks..., transfer, results?+)
 	Fetches chunks that fit in one bundle. _Transfer_ is the sender's progress. With
 	_results_, the chunks are those of a job's output files, and the job's owner may
 	ask; otherwise only peers may. A session has at most 12 such requests open.
@@ -606,7 +550,7 @@ takes record@5, batch...@5)
 	submitted. Missing data is fetched from _home_, the sender. Response: done, once
 	the copy is on disk.
 
-*33 ask secrets* (request, unseals@4)
+*33 ask secrets* (request, unseals+)
 	Peers only. Fetches the secrets of a job that will run on the sender. Response:
 	secrets are, or refused. With _unseals_, its only value is the plain text of the job
 	spec's _sealed_.
@@ -624,24 +568,24 @@ takes record@5, batch...@5)
 	Used between peers to learn which parts of a tree the receiver has. Response:
 	parts are.
 
-*37 ask transfers* (trees..., job?@5)
+*37 ask transfers* (trees..., job?+)
 	Asks which peers are fetching these trees from the receiver. Response: transfers.
 	With _job_ and no trees, it asks whether the receiver itself is fetching that job's files,
 	other than by a
 	prefetch. One blank row means yes. A machine with the role worker may send only this form,
 	and only while it runs a node of that gang.
 
-*38 ask data* (action, tree, with usage@4, all unused@4)
+*38 ask data* (action, tree, with usage+, all unused+)
 	Acts on the data sets of all reachable peers. Actions: list, remove, pin, unpin.
 	_With usage_ adds each peer's disk usage to a list. _All unused_ removes the unpinned
 	inputs of all ended jobs. Not permitted with a client key. Response: data sets.
 
-*39 find environment* (folder, packages, contents@3)
+*39 find environment* (folder, packages, contents+)
 	Asks whether the receiver has a Python environment with _packages_ in that
 	directory. If _packages_ is "", asks whether any peer has an environment there;
 	such a peer offers it from then on. Response: environment found.
 
-*40 modify job* (job, change, locks@5)
+*40 modify job* (job, change, locks+)
 	_Locks_ is as in modify. Response: done.
 
 *41 withdraw job* (request)
@@ -657,16 +601,16 @@ takes record@5, batch...@5)
 	does not prune those jobs. Response: kept jobs.
 
 *44 watch routes* (service, job, task?)
-	Level 3. Requests the attempts to which connections may go: those of all active
+	Requests the attempts to which connections may go: those of all active
 	versions of _service_, or of _job_ if _service_ is "". The default _task_ is every
 	replica, or a job's first task. Responses: routes, at once and after every change, or
 	refused.
 
 *45 wake service* (job)
-	Level 3. Starts an idle service. Response: done.
+	Starts an idle service. Response: done.
 
 *46 open tunnel* (attempt, peer, port)
-	Level 3. Opens a TCP connection to a port on which the attempt listens. Port 0 is the
+	Opens a TCP connection to a port on which the attempt listens. Port 0 is the
 	one that *gpl* gave it, or the socket of an actor, which only the job's owner may open.
 	_Peer_ is its worker; any other peer relays the request. The
 	first tunnel data confirms the connection. Before that, again means that no byte has
@@ -674,15 +618,15 @@ takes record@5, batch...@5)
 	have ended. Any other final response resets the connection.
 
 *47 tunnel data* (data, credit, is blocked, end, returned credit)
-	Level 3. Bytes of a tunnel, under the number of its open tunnel. _Credit_ allows the
+	Bytes of a tunnel, under the number of its open tunnel. _Credit_ allows the
 	receiver to send that many more bytes. _Is blocked_ means that the sender has used all
 	its credit. _End_ is a half-close. With _returned credit_, an idle sender gives up what
 	it holds beyond the initial credit. There is no response.
 
 *48 invite member* (request, invitation)
-	Level 3, as are 49 to 56. Response: invited.
+	Response: invited.
 
-*49 redeem ticket* (request, secret, host, peer, is ephemeral@3)
+*49 redeem ticket* (request, secret, host, peer, is ephemeral+)
 	Registers the connection's static key. _Peer_ is 0 unless the ticket is a worker's.
 	Response: members.
 
@@ -708,129 +652,127 @@ takes record@5, batch...@5)
 	Sent to the peer of node 0. Response: secrets are, with the key as its only value.
 
 *57 set quota* (change)
-	Level 3. Only for administrators. Response: done or refused.
+	Only for administrators. Response: done or refused.
 
-*58 ask usage* (days?@5)
-	Level 3. Observers may send it too. _Days_ limits the times to a day range. Response: usage report.
+*58 ask usage* (days?+)
+	Observers may send it too. _Days_ limits the times to a day range. Response: usage report.
 
 *59 add pool* (id, definition?)
-	Level 3. The peer makes a dry run, and will drive the pool. _Id_ is random, and a
+	The peer makes a dry run, and will drive the pool. _Id_ is random, and a
 	repeated request adds nothing. Response: pool text, with a note for the user.
 
 *60 control pool* (id, action)
-	Level 3. Actions: pause, resume, remove, force remove. Response: done.
+	Actions: pause, resume, remove, force remove. Response: done.
 
 *61 ask pools* ()
-	Level 3. Response: pools.
+	Response: pools.
 
 *62 ask pool log* (id)
-	Level 3. Relayed to the pool's peer. Response: pool text.
+	Relayed to the pool's peer. Response: pool text.
 
 *63 hand over* (job, attempts...)
-	Level 3. Only from an ephemeral worker, for at most 500 ended attempts that are assigned
+	Only from an ephemeral worker, for at most 500 ended attempts that are assigned
 	to it. The receiver fetches their output and all their output files, and keeps them as
 	the originals. Response: done once they are durable, or refused.
 
 *64 ask load* (span, points, peer)
-	Level 3. Requests the measurements of all peers, or only of _peer_, with up to 300
+	Requests the measurements of all peers, or only of _peer_, with up to 300
 	_points_ over a _span_ of up to a day. A large cluster returns fewer points. A peer that
 	asks gets only the receiver's own. Response: cluster load.
 
 *65 ask resources* (job, with history)
-	Level 3. Response: job resources.
+	Response: job resources.
 
 *66 keep resources* (job, resources?)
-	Level 3. Only from an ephemeral worker that has run the job, with its own measurements.
+	Only from an ephemeral worker that has run the job, with its own measurements.
 	Response: done or refused.
 
 *67 ask statistics* ()
-	Level 3. Response: queue statistics.
+	Response: queue statistics.
 
 *68 record checkpoint* (checkpoint)
-	Level 4. Only from a machine with the role worker, for an attempt that is assigned to
+	Only from a machine with the role worker, for an attempt that is assigned to
 	it. The receiver fetches the tree's manifest from the sender, checks its hash and
 	proposes the command. Response: done once that is applied, or refused.
 
 *69 set history limits* (age?, jobs?)
-	Level 4. Only for administrators. Proposes the command of that name. Response: done, or
+	Only for administrators. Proposes the command of that name. Response: done, or
 	refused.
 
 *70 ask tasks* (job, tasks, metrics, points, succeeded...)
-	Level 4. Only for those who may read the job. _Tasks_ has at most 250 of its tasks.
+	Only for those who may read the job. _Tasks_ has at most 250 of its tasks.
 	_Metrics_ is a pattern for each one's metrics file, or empty. With _points_ (at most
 	200), records are sampled from the whole file of a single task. The receiver repeats
 	the request to the holders, and names in _succeeded_ the tasks whose files are
 	complete. Response: task report.
 
-*71 ask queue* (jobs..., ended within?, details, from, estimates starts@5)
-	Level 4. Lists the unfinished tasks of _jobs_, and those that ended within the given
+*71 ask queue* (jobs..., ended within?, details, from, estimates starts+)
+	Lists the unfinished tasks of _jobs_, and those that ended within the given
 	time. _Jobs_ has at most 100,000 ascending numbers; none stands for all. _From_ is a
 	queue cursor. The peer first applies the leader's whole log, and refuses if no leader has
 	confirmed its state for 5 seconds. Response: queue page.
 
 *72 requeue job* (job, tasks?, holds)
-	Level 4. Only for those who may cancel the job. Proposes requeue. Response: done, or
+	Only for those who may cancel the job. Proposes requeue. Response: done, or
 	refused.
 
 *73 ask grant* (ended, packed, next)
-	Level 5. Peers only. A call has ended, and has left only the record _packed_. Neither is synced
+	Peers only. A call has ended, and has left only the record _packed_. Neither is synced
 	yet. The response done allows _next_, the following call of its slot, to start.
 
 *74 prove device* (key, proof)
-	Level 5. No response. A client that connects through ssh sends it first if the peer's
+	No response. A client that connects through ssh sends it first if the peer's
 	hello has a _challenge_, which is a new X25519 public key. _Key_ is the client's static
 	public key, and _proof_ its transmit key of libsodium's crypto_kx with the challenge.
 	The peer ignores a false proof.
 
 *75 change rules* (peer, removed..., added?)
-	Level 5. Only for administrators. Proposes the command of that name. _Peer_ is as in drain
+	Only for administrators. Proposes the command of that name. _Peer_ is as in drain
 	peer, and _removed_ has at most 32 numbers. The receiver sets the rule's author, and its
 	start if that has passed. Response: done, or refused.
 
 *76 clear home* (person, peer, caller)
-	Level 5. Empties a person's generated homes on _peer_, or on all peers for "". _Person_
+	Empties a person's generated homes on _peer_, or on all peers for "". _Person_
 	is "" for the caller, and only an administrator may name one. _Caller_ is a submitter, and
 	counts only from a peer that relays the request. Response: data sets, whose _usage_ has
 	the homes that were emptied.
 
 # PEER RESPONSES
 
-*0 hello* (oldest protocol, newest protocol, version, user@3, job level@5, challenge@5) _(+)_
-	The response to hello. _User_ is "". _Job level_ is the lowest level of the cluster and
-	its keepers. It is 0 if unknown, between peers, and in a request. For _challenge_, see
-	prove device.
+*0 hello* (oldest protocol, newest protocol, version, user+, unused+, challenge+) _(+)_
+	The response to hello. _User_ is "". For _challenge_, see prove device.
 
 *1 done* ()
 	The request succeeded, or all its responses have been sent.
 
-*2 refused* (exit code, message, explanation?, is final@3, full peer@4)
+*2 refused* (exit code, message, explanation?, is final+, full peer+)
 	_Full peer_ is the responding peer if its disk is full, so that another may accept.
 	In place of a hello, _is final_ means that the other peers will refuse the client too.
 	_Exit code_ is the status that the command should exit with: 2 for an invalid
 	request, otherwise 125. _Message_ is for display.
 
 *3 chunks missing* (chunks...,
-free bytes@5)
+free bytes+)
 	At most 100,000 chunks, without duplicates.
 	_Free bytes_ is set if the request had no chunks.
 
 *4 tree kept* (tree)
 	_Tree_ is the tree's ID: the BLAKE2b-256 of its manifest.
 
-*5 submitted* (job, note@5)
+*5 submitted* (job, note+)
 	The job is durable. _Note_ names the defaults that it got from its quota.
 
-*6 output* (at, data, skipped bytes, written at, ends attempt@3)
+*6 output* (at, data, skipped bytes, written at, ends attempt+)
 	Bytes of one stream, starting at position _at_. _Skipped bytes_ before that
 	position were dropped while no client followed the job. _Data_ is empty if the
 	stream ends in dropped bytes. A message with _ends attempt_ has no data.
 	It confirms that the attempt has ended, wrote output, and was sent completely.
 
-*7 task ended* (job, task, attempt, outcome, peer, made nothing) _(+)_
+*7 task ended* (job, task, attempt, outcome, peer, made nothing)
 	Names the task's last attempt and the peer that ran it. All its output has been
 	sent. _Made nothing_ means that the task is known to have no output files.
 
-*8 job ended* (job, failed task?, outcome, warning@5)
+*8 job ended* (job, failed task?, outcome, warning+)
 	Names the lowest-numbered failed task and its outcome. If no task failed,
 	_outcome_ is that of the last task. This is the final response to follow.
 
@@ -838,8 +780,8 @@ free bytes@5)
 	Another job list follows unless _last_ is set.
 
 *10 cluster status* (cluster, leader, voters, can lose, peers..., active..., more active,
-ended..., unprotected, submitted lately, ended lately, more ended, feature level@3,
-single copies@4, cannot recover@4, history@4, is incomplete@5, was restored@5) _(+)_
+ended..., unprotected, submitted lately, ended lately, more ended,
+single copies+, cannot recover+, history+, is incomplete+, was restored+)
 	_Cluster_ is the short cluster ID. _Leader_ is the leader's name, or "". _Voters_
 	is the number of voters, and _can lose_ the number of machines that can fail
 	without data loss. _Peers_ are peer summaries. _Active_ are job summaries, running
@@ -847,8 +789,8 @@ single copies@4, cannot recover@4, history@4, is incomplete@5, was restored@5) _
 	summaries of the most recently ended jobs. _Unprotected_ means that there are two
 	peers and the second is not keeping up with the log. _Cannot recover_ means that the
 	client may not run *gpl peers recover* on this peer. _Is incomplete_ means that the peer
-	has reached no leader since it started. Such a peer refuses this request below level 5,
-	and any list of jobs that its last snapshot may not cover. _Was restored_ is set for
+	has reached no leader since it started. Such a peer refuses
+	any list of jobs that its last snapshot may not cover. _Was restored_ is set for
 	administrators during the day after a restore from a backup.
 
 *11 explained* (explanation)
@@ -861,20 +803,19 @@ single copies@4, cannot recover@4, history@4, is incomplete@5, was restored@5) _
 *13 exec ended* (outcome)
 	The command has ended, and all its output has been sent.
 
-*14 results* (files..., kept until?, lacking, missing...@3, has more@3)
+*14 results* (files..., kept until?, lacking, missing...+, has more+)
 	_Files_ are ordered by task, then by path. They are stored at least until _kept
 	until_. _Lacking_ gives the reason if the list may be incomplete, and _missing_ the
 	tasks concerned. With _has more_, another results message continues the list, and
-	only the last one has the other fields. Below level 3, delivered and unavailable
-	files are left out.
+	only the last one has the other fields.
 
-*15 file piece* (data, last, changed ns, inode, digest@4)
+*15 file piece* (data, last, changed ns, inode, digest+)
 	For a symbolic link, _data_ is the target. _Last_ marks the end of the file.
 
 *16 health* (rows...)
 	The findings about the peer that *gpl-doctor*(1) shows.
 
-*17 attempt over* (outcome?, started at?, records...@5)
+*17 attempt over* (outcome?, started at?, records...+)
 	All stored output of the attempt has been sent, and its output files are durable
 	or cannot be collected. _Outcome_ is absent if the peer does not know it.
 	Each record is (ended, packed, made nothing), the whole output of one attempt.
@@ -882,13 +823,13 @@ single copies@4, cannot recover@4, history@4, is incomplete@5, was restored@5) _
 *18 tree piece* (data, last)
 	At most 1 MiB of the manifest. _Last_ marks its end.
 
-*19 chunks are* (bundle, unreadable...@3)
+*19 chunks are* (bundle, unreadable...+)
 	A bundle, as in put chunks. The receiver verifies each chunk against its ID.
 	_Unreadable_ has the positions of requested output file chunks that are missing or
 	damaged, and so not in the bundle.
 
 *20 job notes* (kept files, kept bytes, kept until?, left out bytes, client gone, started
-at?, has output, ran, unsaved, stores files@3, replicas...@3) _(+)_
+at?, has output, ran, unsaved, stores files+, replicas...+)
 	Facts about a job that this peer knows and the replicated state does not contain.
 	_Has output_ means that the peer has the job's output or a copy of it. _Ran_ means
 	that the job ran there. _Replicas_ has a replica health for each replica there.
@@ -908,7 +849,7 @@ at?, has output, ran, unsaved, stores files@3, replicas...@3) _(+)_
 *24 transfers* (transfers...)
 	The transfers of the last 3 seconds.
 
-*25 data sets* (held..., problems..., usage...@4)
+*25 data sets* (held..., problems..., usage...+)
 	_Held_ are the matching data sets. _Problems_ are messages about actions that were
 	not carried out.
 
@@ -921,16 +862,16 @@ at?, has output, ran, unsaved, stores files@3, replicas...@3) _(+)_
 	The response to ask kept jobs.
 
 *28 routes* (routes..., idle job, has ended)
-	Level 3. Replaces the previous routes. Routes to unreachable peers are listed only if
+	Replaces the previous routes. Routes to unreachable peers are listed only if
 	there are no others. If _idle job_ is not 0, there is no route until wake service names
 	that job. _Has ended_ means that the job has ended, or that the service has no active
 	version.
 
 *29 tunnel data* (data, credit, is blocked, end, returned credit)
-	Level 3. As the request of the same name.
+	As the request of the same name.
 
 *30 invited* (member key, cluster, machine, addresses...)
-	Level 3, as are 31 to 33. The parts of a ticket that the peer provides.
+	The parts of a ticket that the peer provides.
 
 *31 members* (cluster, now, roster, unlisted..., trusted, you, unreachable..., active jobs...)
 	Only administrators get the roster's invitations. _Active jobs_ are a revoked person's.
@@ -941,38 +882,38 @@ at?, has output, ran, unsaved, stores files@3, replicas...@3) _(+)_
 	The machines that may serve clients. A client keeps its other keys unless the list _is
 	complete_ or they are _untrusted_.
 
-*34 usage report* (defaults, people..., first day?@5)
-	Level 3. _Defaults_ is a quota. _People_ has a person usage for each name, in order.
+*34 usage report* (defaults, people..., first day?+)
+	_Defaults_ is a quota. _People_ has a person usage for each name, in order.
 	_First day_ is the first day on record, if the requested days may lack earlier usage.
 
 *35 pools* (pools...)
-	Level 3. A pool summary for each pool, by name.
+	A pool summary for each pool, by name.
 
 *36 pool text* (text)
-	Level 3.
 
 *37 cluster load* (peers..., users...)
-	Level 3. Peers that did not respond within a second are left out.
+	Peers that did not respond within a second are left out.
 
 *38 job resources* (machines..., unreachable...)
-	Level 3. _Unreachable_ names the job's workers that did not respond.
+	_Unreachable_ names the job's workers that did not respond.
 
-*39 queue statistics* (queued, held, blocked, running, ended, queued tasks, longest wait, source, ends..., waits..., total wait)
-	Level 3. The last three are counted by the peer _source_ since its start. _Ends_ are
+*39 queue statistics* (queued, held, blocked, running, ended, queued tasks, longest wait, source, ends..., waits..., total wait,
+background tasks)
+	The last four belong to the peer _source_, which counts from its start. _Ends_ are
 	succeeded, failed, cancelled, timed out and lost. _Waits_ are those up to 1 s, 10 s, 1, 5
 	and 15 minutes, 1, 4, 12 and 24 hours, and longer ones.
 
 *40 handing over* (items, lost...)
-	Level 4. Other peers still have to copy _items_ from the leaving peer. _Lost_ names
+	Other peers still have to copy _items_ from the leaving peer. _Lost_ names
 	what they could not copy.
 
 *41 task report* (rows..., listing?)
-	Level 4. A client gets one row for each task. A peer gets one for each file that the
+	A client gets one row for each task. A peer gets one for each file that the
 	sender has read, and one with _is running_ for each attempt that has started there.
 	Its _listing_ has up to two matching files of each attempt, and one other.
 
 *42 queue page* (jobs..., next?, now)
-	Level 4. Ascending queue jobs. If _next_ is set, the client repeats its request from
+	Ascending queue jobs. If _next_ is set, the client repeats its request from
 	that cursor. A page may be empty, and an array may continue on the next page.
 
 # FLOW CONTROL
@@ -989,7 +930,7 @@ Downloads
 	being read or sent. Beyond 4,096 waiting requests, the response is again.
 
 Input
-	At most 4 MiB may be in flight to an attempt. Below level 4, its worker allows 1 MiB. More is
+	At most 4 MiB may be in flight to an attempt. More is
 	refused. *gpl* starts with 256 KiB, and raises that as the job reads.
 
 Tunnels
@@ -1047,11 +988,14 @@ zeros if there is none.
 
 *gpl init* runs more internal commands on a host. *gpl \_\_service start* exits with 0
 if it has started the worker under a service manager. *gpl \_\_service report* prints, for
-the user, whether the peer survives logout and reboot. gpl 0.2.0 has neither, and exits with 2.
-Since 0.4.0, *gpl \_\_service neighbours* names other users' workers. *gpl \_\_service resume*
+the user, whether the peer survives logout and reboot.
+*gpl \_\_service neighbours* names other users' workers. *gpl \_\_service resume*
 starts a stopped peer that had options, or was a coordinator, and prints its command. *gpl \_\_service
 remove* [*force*] deletes the account's installation. It deletes the credentials of a cluster only if
 *gpl \_\_service prepare-removal* ran before the peer left that cluster.
+*gpl \_\_service check-upgrade* [_OLD_GPL_] fails if the host is not ready for this version, and
+prints a line "peer _ID_ _NAME_" for each peer. *gpl \_\_service check-restart* fails if
+loss of contact would interrupt a running job.
 *gpl \_\_service links* _STEP_ reads and changes the host's links, and *gpl \_\_service forward*
 is the forced command of their keys. See LINKS in *gpl-init*(1).
 
@@ -1070,9 +1014,9 @@ until a peer says otherwise. After connecting, the peer sends its offer and repe
 other requests, because those of an earlier peer may or may not have been carried out.
 Input resumes at the offset of the last input taken. An exec is not repeated.
 
-A keeper without a peer keeps running while any started attempt is running. A peer uses a
-keeper of another release normally, and sends it retire the first time that it runs no
-job.
+A keeper without a peer keeps running while any started attempt is running. A peer that finds a
+keeper of another version starts its own beside it. Only its own gets start, staged, offer
+changed and recover. The earlier keeper finishes its attempts, and exits.
 
 If the keeper dies, the guards terminate its attempts and the peer starts a new keeper.
 The new keeper reports each attempt's outcome if that is on disk, and reports the attempt
@@ -1083,17 +1027,14 @@ as lost otherwise.
 *0 keeper hello* (oldest protocol, newest protocol, version, instance) _(+)_
 	_Instance_ is "".
 
-*1 start* (order, secrets..., followed, remark, submitter, others..., limits@3, isolation?@3,
-may journal output@4, may record output@5)
+*1 start* (order, secrets..., followed, remark, submitter, others..., limits+, isolation?+)
 	Runs an attempt. It is ignored if the keeper already knows the attempt. If the
 	attempt has files, the keeper requests them with needs files. _Followed_ acts as a
 	follow from offset 0. _Remark_ is written at the start of standard error. _Others_
 	are further tasks of the same assignment, to be started in the same way. Those
-	that are not due to start soon are dropped when the connection ends. _May journal
-	output_ lets a keeper of 0.3.0 store small output in its journal. _May record
-	output_ lets small output become a record instead of files.
+	that are not due to start soon are dropped when the connection ends.
 
-*2 end* (attempt, only waiting, kind@4, revokes@4)
+*2 end* (attempt, only waiting, kind+, revokes+)
 	Terminates an attempt with SIGTERM and then SIGKILL. Kinds: prompt (at most 10 s
 	apart), with grace (the job's own time), with warning (its signal first). An attempt that
 	has not started never will. With _only waiting_, an attempt that has started or is
@@ -1109,7 +1050,7 @@ may journal output@4, may record output@5)
 	resulting changes to the local attempts. No attempt starts more than 10 s after
 	that moment. Leases are counted from it.
 
-*5 offer changed* (offer, job variables...@4)
+*5 offer changed* (offer, job variables...+)
 	The resources that this machine offers. If an attempt's devices are in use, the
 	keeper chooses others from the offer. Every job gets the _job variables_.
 
@@ -1123,7 +1064,7 @@ may journal output@4, may record output@5)
 	Without _on_, no client follows it any more, and the keeper keeps the head and
 	tail of the output.
 
-*8 signal* (attempt, number, target@4)
+*8 signal* (attempt, number, target+)
 	Signals the process group of the attempt's first process.
 
 *9 input* (attempt, offset, data, end, exec?)
@@ -1149,7 +1090,7 @@ may journal output@4, may record output@5)
 	The keeper exits once it has no live attempt. There is no response.
 
 *15 staged* (attempt, why not, can be shared, lower, errno value,
-tree@5, remark@5, has upper@5)
+tree+, remark+, has upper+)
 	The response to needs files. The files are in _.staged-EPOCH.ATTEMPT.TASK_, beside
 	the attempt directories, unless _why not_ gives an error. _Can be shared_ allows
 	later attempts to reuse the files if this one does not change them. _Lower_
@@ -1168,23 +1109,28 @@ tree@5, remark@5, has upper@5)
 	Replaces the attempt's time limit.
 
 *18 find listener* (attempt, port)
-	Level 3. Requests the socket on which a process of the attempt listens. _Port_ is as in
+	Requests the socket on which a process of the attempt listens. _Port_ is as in
 	open tunnel. Response: listener found.
 
 *19 warn* (attempt, text)
-	Level 4. Adds a line of gpl's own to the standard error of a running attempt.
+	Adds a line of gpl's own to the standard error of a running attempt.
 
 *20 shut down* ()
-	Level 4. The keeper stops every running attempt with its grace period and reports it as
+	The keeper stops every running attempt with its grace period and reports it as
 	lost. It starts no other attempt, and exits once the peer has disconnected.
 
 *21 drop records* (attempts..., erases)
-	Level 5. The peer has stored these records durably. With _erases_, the keeper rewrites
+	The peer has stored these records durably. With _erases_, the keeper rewrites
 	its journal without dropped and discarded output.
 
 *22 grant* (attempt, is refused)
-	Level 5. The call may start when its turn comes. With _is refused_, it may not, and the keeper
+	The call may start when its turn comes. With _is refused_, it may not, and the keeper
 	syncs its pending outcomes at once.
+
+*23 recover* (generations..., foreign...)
+	The keeper takes over what the keepers of these generations have left on disk. _Foreign_
+	names the attempts of keepers that still run. The response is a hello and a new listing, as
+	after a new connection, but execs continue.
 
 # MESSAGES FROM THE KEEPER
 
@@ -1200,13 +1146,13 @@ tree@5, remark@5, has upper@5)
 *2 input taken* (attempt, offset, exec?)
 	As the peer's response input taken.
 
-*3 ended* (job, task, attempt, forgotten, left nothing, usage?@3, record?@5)
+*3 ended* (job, task, attempt, forgotten, left nothing, usage?+, record?+)
 	The attempt's outcome is on disk and synced. _Forgotten_ means that forget was
 	received for it. _Left nothing_ means that it has left at most a record;
 	it then has no directory, and no grew is sent. Only the first message has _usage_.
 	_Record_ is (out bytes, err bytes, packed). _Packed_ is empty after drop records.
 
-*4 running* (attempt, job, task, started at?, pid@3)
+*4 running* (attempt, job, task, started at?, pid+)
 	The attempt is running. The message is omitted for a task that ends immediately
 	and is followed by another. When a peer connects, it is sent for every attempt
 	that has not ended; an attempt without _started at_ is about to start. _Pid_ is its
@@ -1231,21 +1177,21 @@ tree@5, remark@5, has upper@5)
 	is repeated to a peer that connects later.
 
 *10 probed* (health)
-	Level 3. The health of a replica has changed.
+	The health of a replica has changed.
 
 *11 listener found* (request, problem, is foreign, host, port, descriptor, inode, is exposed)
-	Level 3. _Request_ repeats the find listener. If _problem_ is not "", the attempt has no
+	_Request_ repeats the find listener. If _problem_ is not "", the attempt has no
 	such socket, and _is foreign_ means that another program has the port. Otherwise _host_
 	and _port_ are the address to connect to. The result holds while _descriptor_, a path in
 	_/proc_, refers to the socket _inode_. _Is exposed_ is as in replica health.
 
 *12 ask grant* (ended, packed, next)
-	Level 5. The peer passes this request on to the home peer, and responds with grant.
+	The peer passes this request on to the home peer, and responds with grant.
 
 # LINK PROTOCOL
 
 Two peers have at most one link. Up to 16 permanent peers all link to each other. In a larger
-cluster at level 4, only the _hubs_ link to every peer: the voters and two standbys. Other
+cluster, only the _hubs_ link to every peer: the voters and two standbys. Other
 links are opened with rendezvous. Each message is a variant,
 without a request number. Messages may be lost with the link and are not retransmitted
 automatically. Requests between peers use a separate connection; see *Relays*.
@@ -1303,17 +1249,16 @@ passed on only after a connection to it has succeeded.
 # LINK MESSAGES
 
 *0 link hello* (peer, cluster, name, version, process, process began, port, on battery,
-wireless, epoch, said at, newest level@3, cluster level@3, never votes@4) _(+)_
+wireless, epoch, said at, protocol+, unused+, never votes+) _(+)_
 	_Name_ is the machine's name and _version_ the version of *gpl*, both for display.
 	_Process_ is a random number chosen when the process started, at the instant
 	_process began_. _Said at_ is the current time on the same clock. _Port_ is the
 	sender's listening port. _On battery_ and _wireless_ make the sender less suitable
 	as a voter. Peers with different epochs do not form a link; the one with the older
-	epoch joins again. _Newest level_ is the highest feature level that the sender
-	supports, or 1 if absent. A peer below _cluster level_ is refused. _Never votes_ reflects
+	epoch joins again. A peer with another _protocol_ is refused. _Never votes_ reflects
 	*vote = false*.
 
-*1 link refused* (why, roster@3)
+*1 link refused* (why, roster+)
 	_Roster_ is set if that version excludes the receiver, which exits if its own is older.
 	_Why_ is for display. The connection is then closed.
 
@@ -1330,11 +1275,10 @@ wireless, epoch, said at, newest level@3, cluster level@3, never votes@4) _(+)_
 *5 raft says* (message)
 	A Raft message. It is ignored unless its field _from_ is the sender.
 
-*6 renew* (asker, asked at, feature level@3)
+*6 renew* (asker, asked at)
 	A lease renewal, sent to the leader every 2 s. It also checks that the sender's
-	state is current. _Asked at_ is a moment on the sender's clock. _Feature level_
-	confirms the level in the sender's offer. A peer that is not the leader ignores
-	the message.
+	state is current. _Asked at_ is a moment on the sender's clock.
+	A peer that is not the leader ignores the message.
 
 *7 renewed* (asked, unconfirmed, last, epoch)
 	The response to renew, which it repeats in _asked_. _Unconfirmed_ is the time
@@ -1368,43 +1312,43 @@ wireless, epoch, said at, newest level@3, cluster level@3, never votes@4) _(+)_
 	connection is closed.
 
 *14 ask roster* (known)
-	Level 3. The response is roster is, if the receiver has a later version.
+	The response is roster is, if the receiver has a later version.
 
 *15 roster is* (roster)
-	Level 3. Ignored if the sender has the role worker.
+	Ignored if the sender has the role worker.
 
 *16 rendezvous* (from, to, addresses..., is reply)
-	Level 3. Requests a link between two peers that do not keep one.
+	Requests a link between two peers that do not keep one.
 	The peer _from_ sends its addresses to the leader, which adds the address
 	that it observes and forwards the message. The peer _to_ replies in the same way,
 	and each dials the other. The request is repeated every second until the link is
 	up, for at most 60 s. Ignored if a machine with the role worker forwards it.
 
 *17 link unused* ()
-	Level 3. An ephemeral worker, or a peer that is not a hub, sends it every second on a
+	An ephemeral worker, or a peer that is not a hub, sends it every second on a
 	link that it does not need. The receiver closes the link unless it needs the link itself.
 
 *18 relay step* (kind, peer)
-	Level 4. Kind: ask, offer, call. _Ask_ inquires whether the receiver has a direct link to
+	Kind: ask, offer, call. _Ask_ inquires whether the receiver has a direct link to
 	_peer_, and _offer_ is the response if it has. _Call_ comes from the relay: _peer_ has
 	connected to it and waits for the receiver.
 
 *19 port tested* (is open)
-	Level 4. The result of a handshake of purpose 6 with the receiver's port.
+	The result of a handshake of purpose 6 with the receiver's port.
 
 *20 set pace* (is lazy)
-	Level 4. Tells the leader whether the sender wants log entries only when they concern
+	Tells the leader whether the sender wants log entries only when they concern
 	it. It holds for the term and the link. Unless _is lazy_, the response is pace set.
 
 *21 pace set* (commit)
-	Level 4. _Commit_ is the leader's commit index.
+	_Commit_ is the leader's commit index.
 
 # COMMANDS
 
 Commands change the replicated state. A log entry of kind command contains a list of them,
 encoded like a message. The field _at_ is the time at which the command was created.
 
-*0 submit* (request, submitter, job, placings..., at, packages@4, lowest id@5)
+*0 submit* (request, submitter, job, placings..., at, packages+, lowest id+)
 	Creates a job, with any assignments that can start immediately. Its number is at
 	least _lowest id_, which is at most 2^40. _Packages_ is as in
 	submit job, and is empty if the state already has this submitter's list.
@@ -1412,25 +1356,25 @@ encoded like a message. The field _at_ is the time at which the command was crea
 *1 place* (job, placing, at)
 	Assigns some of a job's tasks to a peer.
 
-*2 place gang* (job, nodes..., at, task@5)
+*2 place gang* (job, nodes..., at, task+)
 	Assigns one attempt of a gang atomically: task _N_ goes to the peer of node _N_.
 	In an array with a gang, it assigns the nodes of _task_.
 
 *3 start* (attempt, at)
 	The attempt is running.
 
-*4 report* (placing, ends..., began at?, took, at, delay@4)
+*4 report* (placing, ends..., began at?, took, at, delay+)
 	Tasks of an assignment have ended. _Began at_ is the start of the first, and
 	_took_ their total duration on the peer's clock. _Delay_ is the time from the end of the
 	last one to _at_, if the peer was down or cut off meanwhile. That time is not charged.
 
-*5 cancel* (job, tasks?, at, by@5)
+*5 cancel* (job, tasks?, at, by+)
 	As cancel job. Here and below, the actor _by_ is recorded in the job oversight.
 
-*6 hold* (job, at, by@5, locks@5)
+*6 hold* (job, at, by+, locks+)
 	As hold job. With _locks_, _by_ must be an administrator, and only one can release the job.
 
-*7 release* (job, at, by@5)
+*7 release* (job, at, by+)
 	As release job.
 
 *8 peer up* (peer, life, was, offer, at)
@@ -1452,14 +1396,14 @@ encoded like a message. The field _at_ is the time at which the command was crea
 	unfinished job depends on it.
 
 *13 set feature level* (level, at)
-	Raises the cluster's feature level. The leader refuses to append the command
-	unless every member has reported support for the level.
+	Selects the rules under which later entries are applied. A leader appends it with level 6
+	before its first command, unless it has applied one. Lower levels occur only in converted logs.
 
 *14 set epoch* (epoch, at)
 	Starts a new epoch after *gpl peers recover*.
 
-*15 modify* (job, change, at, by@5, locks@5)
-	Changes a job that has not ended. From level 4 on, it can also rename an ended job.
+*15 modify* (job, change, at, by+, locks+)
+	Changes a job that has not ended. It can also rename an ended job.
 	With _locks_, an administrator's new values become the job's _ceilings_. Without it, they
 	lift them. Anyone else's change is refused if it exceeds a ceiling, or extends the time
 	limit beyond the quota or into a barring access rule.
@@ -1468,14 +1412,14 @@ encoded like a message. The field _at_ is the time at which the command was crea
 	Cancels the job with this request key, or refuses its submission if that arrives
 	later.
 
-*17 checkpoint* (attempt, tree, was, holders..., at, is deleted@4, is inherited@4, has only outputs@4, has outputs@4,
-keeps@5, older was@5, older?@5)
+*17 checkpoint* (attempt, tree, was, holders..., at, is deleted+, is inherited+, has only outputs+, has outputs+,
+keeps+, older was+, older?+)
 	The task's next attempt starts with _tree_. The command is refused unless the
 	attempt is in progress and the previous tree is _was_. _Is deleted_ and _is inherited_
 	are used only in snapshots. With _has only outputs_, the task is a node that still
-	starts with the checkpoint of node 0. From level 4, a machine with the role worker may
+	starts with the checkpoint of node 0. A machine with the role worker may
 	propose only a tree that the job already has. It sends *record checkpoint* first.
-	A session that was submitted at level 5 also saves its edits with this command. With
+	A session also saves its edits with this command. With
 	_has only outputs_, its tree holds nothing else, and it needs no checkpoint wish.
 	_Keeps_ selects the previous generation: nothing, replaced or older. The state records it in
 	_older_. Peers free the tree _older was_ unless the job still has it.
@@ -1485,24 +1429,23 @@ keeps@5, older was@5, older?@5)
 	The leader removes the peer once its leases have expired, unless a peer up arrives
 	first.
 
-*19 copied* (job, placing, tasks..., what, holder, dropped, at, tree@4, is declined@4)
-	Level 3. The peer _holder_ has stored a durable copy, or has deleted it (_dropped_).
-	What: output, files, all files@4, inputs@4, checkpoint@4. _Files_ are those that *--out*
+*19 copied* (job, placing, tasks..., what, holder, dropped, at, tree+, is declined+)
+	The peer _holder_ has stored a durable copy, or has deleted it (_dropped_).
+	What: output, files, all files+, inputs+, checkpoint+. _Files_ are those that *--out*
 	names. _Inputs_ are the trees and secrets of an unfinished job. _Tree_ identifies a
 	checkpoint. _Tasks_ has at most 1,000 ranges. A task is ignored unless the state has
 	its attempt in _placing_. The command is refused if the job or the holder is unknown.
 
-	At level 3, a new copy replaces the one on record, and the tasks' worker is refused.
-	From level 4, up to four copies are recorded, and the worker reports whether it still
+	Up to four copies are recorded, and the worker reports whether it still
 	has the originals. With _is declined_, the holder has no room for the job's data.
 
-*20 set readiness* (attempt, readiness, at, is on trial@4)
-	Level 3. Readiness: unready, ready, unused. Unused means ready, and without a connection
+*20 set readiness* (attempt, readiness, at, is on trial+)
+	Readiness: unready, ready, unused. Unused means ready, and without a connection
 	for the service's idle time. The command has no effect if the attempt has ended. A replica
 	of an update _is on trial_ until it has been ready for _min ready_.
 
-*21 replace replicas* (job, placing, replaced..., at, overlaps@4, abandons update@4)
-	Level 3. Drains the assignments in _replaced_, and reserves _placing_ for one replica of
+*21 replace replicas* (job, placing, replaced..., at, overlaps+, abandons update+)
+	Drains the assignments in _replaced_, and reserves _placing_ for one replica of
 	_job_. _Replaced_ is either that replica's own assignment, which moves, or replicas of
 	the previous version. Those get their resources back if the update fails. The command is
 	refused if one of them has ended or is already stopping. A _placing_ with peer 0 reserves
@@ -1512,77 +1455,77 @@ keeps@5, older was@5, older?@5)
 	_abandons update_, nothing is replaced, and the update _job_ is rolled back.
 
 *22 wake* (job, at)
-	Level 3. Starts an idle service. It has no effect on any other job.
+	Starts an idle service. It has no effect on any other job.
 
 *23 set quota* (change, at)
-	Level 3. Changes a quota. An assignment that would exceed a cap is refused.
+	Changes a quota. An assignment that would exceed a cap is refused.
 
 *24 usage tick* (elapsed, at)
-	Level 3. Decays usage by _elapsed_, at most 7 days, which the leader measures on its
+	Decays usage by _elapsed_, at most 7 days, which the leader measures on its
 	steady clock. It is proposed every minute while jobs run, and otherwise every hour
 	while any usage remains.
 
 *25 preempt* (placing, at)
-	Level 3. Stops an assignment of a preemptible job or on an ephemeral worker, or all
+	Stops an assignment of a preemptible job or on an ephemeral worker, or all
 	nodes of its gang. The
 	tasks are queued again without using a retry.
 
 *26 change roster* (request, by, by key, change, at)
-	Level 3. Also adds an audit event, except for add log key. It is refused if _by key_ is
+	Also adds an audit event, except for add log key. It is refused if _by key_ is
 	no longer an administrator's, except for redeem.
 
 *27 record action* (event, at)
-	Level 3. Adds an audit event.
+	Adds an audit event.
 
 *28 change pool* (pool, change, at)
-	Level 3. The alternatives of _change_ are add, set paused, remove, request, observe,
+	The alternatives of _change_ are add, set paused, remove, request, observe,
 	release allocation, finish and set engine problem.
 
 *29 place ahead* (peer, slot, jobs..., at)
-	Level 4. Assigns single jobs to run one after another on the allocation of the
+	Assigns single jobs to run one after another on the allocation of the
 	assignment _slot_. Each gets an assignment without resources, and the oldest one that
 	is left holds the allocation. A job stays queued if it cannot share the slot, or if 64
 	wait there already. It is refused if the slot has ended.
 
 *30 set gpu idleness* (placing, idleness, at)
-	Level 4. A worker reports the gpu idleness of an assignment with one task. The stage
+	A worker reports the gpu idleness of an assignment with one task. The stage
 	stopping acts like preempt, but the attempt ends as timed out. It is refused unless
 	all nodes of the attempt were warned and the waiter is still queued.
 
 *31 set history limits* (age?, jobs?, at)
-	Level 4. Changes the given history limits, by which the leader proposes prune.
+	Changes the given history limits, by which the leader proposes prune.
 
-*32 requeue* (job, tasks?, holds, at, by@5)
-	Level 4. Stops the assigned tasks of a batch script, and queues them again without using
+*32 requeue* (job, tasks?, holds, at, by+)
+	Stops the assigned tasks of a batch script, and queues them again without using
 	a retry. With _holds_, the job is also held. A later cancel overrides it.
 
 *33 begin jobs* (max jobs, at)
-	Level 4. Unblocks up to _max jobs_ jobs whose begin time is not after _at_.
+	Unblocks up to _max jobs_ jobs whose begin time is not after _at_.
 
 *34 free resources* (placing, delay, at)
-	Level 5. All processes of the assignment are gone, but its results are not durable yet. Releases
+	All processes of the assignment are gone, but its results are not durable yet. Releases
 	its resources. Refused for a replica. Has no effect if the assignment has ended or shares a slot.
 
 *35 add gpu time* (peer, jobs: job=gpu time, at)
-	Level 5. Adds a *gpu time* for each of at most 1,024 jobs to its owner's account. Jobs that
+	Adds a *gpu time* for each of at most 1,024 jobs to its owner's account. Jobs that
 	did not run on _peer_ are ignored.
 
 *36 repeat submit* (request, head, shared bytes, tail, at)
-	Level 5. Stands for the preceding submit of its entry, which must have _calls_, with another
+	Stands for the preceding submit of its entry, which must have _calls_, with another
 	request, time and payload. The payload is _sealed_ if that is set, and otherwise _calls_. It
 	consists of _head_, then _shared bytes_ from that offset of the preceding payload, then _tail_.
 
 *37 recall calls* (calls..., at)
-	Level 5. Queues the calls of at most 1,024 assignments again. Their home peer has not granted
+	Queues the calls of at most 1,024 assignments again. Their home peer has not granted
 	them. An assignment that has ended, or holds its slot, is ignored.
 
 *38 change rules* (peer, removed..., added?, at)
-	Level 5. Removes the peer's access rules that have ended, and those with the numbers in
+	Removes the peer's access rules that have ended, and those with the numbers in
 	_removed_. Then numbers and adds _added_, which may replace others as in *gpl-peers*(1).
 	An assignment that a rule bars at its _at_ is refused.
 
 *39 evict* (placing, cause, by, at)
-	Level 5. Stops an assignment, or all nodes of its gang. Causes: none (refused), drain,
+	Stops an assignment, or all nodes of its gang. Causes: none (refused), drain,
 	maintenance. _By_ is a name. The tasks are queued again or end as timed out; see STOPPED
 	JOBS in *gpl-peers*(1). Has no effect if the assignment has ended or is stopping.
 
@@ -1739,8 +1682,9 @@ wait. *gpl python --await* _JOB_ waits likewise for a spawned call. It responds 
 An output event is the request's ID, a kind, a number, a size and that many bytes. The
 kinds, starting at 0, are value, raised, lost, printed, taken, ended, busy, hello and
 queued. For value, raised and lost, the number identifies the call. For taken, it is the job
-ID. For hello, it is 1 if there is a cluster, and the bytes are a JSON object that says
-whether calls may be _packed_ and _streamed_. Queued lets *submit* return before the job is taken.
+ID. For hello, it is 1 if there is a cluster, and the bytes are a JSON object with
+_protocol_ and _queue_options_. The package sends its own protocol in *GPL_PACKAGE_PROTOCOL*, and
+each side refuses another number. Queued lets *submit* return before the job is taken.
 
 A _detached_ request ends when its job is taken. A _repeatable_ one gets an event of kind 10
 before a stored value, with the number of allowed repeats. Until a request to _forget_ it,
@@ -1748,12 +1692,8 @@ another one that _repeats_ it gets its files and options. A request that _restor
 event of kind 9 if tasks may have lost a stored argument. The response is _resume_, with the
 jobs that now have the values in _sources_.
 
-If the hello has _variables_, a request's _variables_ lists what the program has changed in its
+A request's _variables_ lists what the program has changed in its
 environment since it started the process. Each entry is NAME=VALUE or a removed NAME, in hex.
-
-The hello's _level_ is the highest feature level that the binary, the cluster and every keeper
-support. It is absent before gpl 0.3.0. A request that _requires_ level 4 names the feature,
-and its job has the field _has newer calls_, which keeps it from earlier keepers.
 
 # GANGS
 
@@ -1767,15 +1707,14 @@ _include/gpl/wire/gang_message.h_.
 
 . Each node sends *here*.
 . Node 0 announces the job's port with *try port*, and each node responds with *reached*.
-. Node 0 sends *go*, with each node's address, interface, subnet and host name@4.
+. Node 0 sends *go*, with each node's address, interface, subnet and host name+.
 . Nodes report their ranks with *began* and *over*, and then send *idle*.
 . Node 0 sends *stop* after a failure, and exits when all nodes are idle.
 
 The command *gpl rsh* uses *run*, *wrote*, *took*, *signal* and *over*.
 
 If its command starts with ": srun; : input;", the receiving node grants credit for standard
-input with *took*. The caller sends the input as *wrote*, and an empty one at the end. A node of
-gpl 0.2.0 grants no credit, and so gets none of these messages.
+input with *took*. The caller sends the input as *wrote*, and an empty one at the end.
 
 # DISCOVERY
 
@@ -1815,7 +1754,7 @@ carry no known answers.
 *queue cursor* (job, task)
 
 *queue job* (id, name, user, is own, partition, account, submitted at, eligible at?,
-time limit?, priority, nodes, is array, task limit?, wait, tasks..., details?, start?@5)
+time limit?, priority, nodes, is array, task limit?, wait, tasks..., details?, start?+)
 	Waits: resources, priority, held, dependency, start time, task limit, quota.
 
 *queue tasks* (tasks, phase, outcome?, peers..., started at?, ended at?, restarts)
@@ -1830,19 +1769,19 @@ time limit?, priority, nodes, is array, task limit?, wait, tasks..., details?, s
 
 *metric value* (name, text)
 
-*results* (files..., kept until?, lacking, missing...@3, has more@3)
+*results* (files..., kept until?, lacking, missing...+, has more+)
 	As in the response of this name.
 
-*tasks end* (tasks, outcome, outlived lease, refusal, began, results@3, program build@5)
+*tasks end* (tasks, outcome, outlived lease, refusal, began, results+, program build+)
 	Tasks of one assignment that ended in the same way. Refusals: none, cannot, not
 	now, given back. Refused tasks never started, and may run on another peer.
-	_Results_ is set only for jobs that were submitted at level 3 or later.
+	_Results_ is not set for a job without rows.
 
 *handed attempt* (attempt, output bytes, has files)
 	_Output bytes_ counts both streams. _Has files_ means that the attempt has a manifest.
 
-*task results* (has output, has files, has declared files, holder@3,
-size class@5)
+*task results* (has output, has files, has declared files, holder+,
+size class+)
 	What an attempt left on its peer. The files are durable there before the end is
 	reported. The state records these flags, the assignment and the peer for the last
 	attempt of each task that started or was lost.
@@ -1870,17 +1809,17 @@ size class@5)
 
 *job description* (spec, requirement, shape, tree, on loss, lease, retries, retry on...,
 max failures?, has lines, priority, after..., held, allow pending, checkpoint?,
-submitted by@3, services...@3, notify@3, notifies@3, preemptible@3, assigns ahead@4,
-parent@4, gpu idle limit?@4,
-builds for@4, parent task@4,
-line use@5, continues@5, caller site@5)
+submitted by+, services...+, notify+, notifies+, preemptible+, assigns ahead+,
+parent+, gpu idle limit?+,
+builds for+, parent task+,
+line use+, continues+, caller site+)
 	_Tree_ is the ID of a committed tree, or "". On loss: wait, retry, fail,
-	restart@3. _Has
+	restart+. _Has
 	lines_ means that _.gpl/lines_ in the tree has one line for each task. See
 	*gpl-job*(5) and *gpl-run*(1). _Submitted by_ is the submitter's name for
 	listings, at most 128 bytes. The peer that admits the job overwrites it with the
 	name of the local account, or with the _user_ from a remote client's hello. It is
-	"" if the cluster is below level 3 or the name would make the job too large. _Parent_
+	"" if the name would make the job too large. _Parent_
 	is the client's *GPL_JOB_ID*, or 0. It is ignored unless it is an earlier job.
 	An administrator's job with a shared directory gets the owner and _submitted by_ of its
 	parent, if it arrives with the _submitted by_ @PEER and the parent is assigned to PEER.
@@ -1888,11 +1827,11 @@ line use@5, continues@5, caller site@5)
 	some tasks. _Caller site_ is none, home or remote, and the admitting peer sets it.
 
 *job spec* (command..., name, env..., stage..., staging, folder, outputs..., pass stdin,
-secrets..., time limit?, calls?, terminal?, data..., inputs...@3, umask?@3,
-batch?@3, has long command@3, skips empty lines@3, port?@3, call format@3, stop?@4,
-sealed@4, is session@4, worker data...?@4, python path?@4, has newer calls@4, layout?@5,
-omits project files@5, needs...@5)
-	Staging: copy, none. Call format: plain, packed, actor, streamed (level 4); see *FUNCTIONS*.
+secrets..., time limit?, calls?, terminal?, data..., inputs...+, umask?+,
+batch?+, has long command+, skips empty lines+, port?+, call format+, stop?+,
+sealed+, is session+, worker data...?+, python path?+, is generator+, layout?+,
+omits project files+, needs...+)
+	Staging: copy, none. Call format: plain, packed, actor, streamed; see *FUNCTIONS*.
 	_Secrets_ are names only. _Folder_ is the submitter's
 	directory, in which the job runs if it is not staged. _Umask_ is the submitter's,
 	at most 0777. With _has long command_, _command_ is only the beginning. The whole command
@@ -1926,13 +1865,12 @@ omits project files@5, needs...@5)
 	worker chooses one. With _is fixed_, the job starts only with _number_.
 
 *batch script* (directory, output, error, appends, tasks, cpus per task, gpus per task,
-is in place@4, input@4, labels@4, requeue@4, begin?@4, is singleton@4, shared directory@4,
-has newer steps@4)
+is in place+, input+, labels+, requeue+, begin?+, is singleton+, shared directory+,
+unused+)
 	The settings of a Slurm script; see *gpl-sbatch*(7). The script is the file
 	_.gpl/script_ in the job's tree, and _command_ holds its name and arguments.
 	_Requeue_ is unsupported, allowed or refused. _Shared directory_ is the identity that
-	the job's directory must have on its worker. _Has newer steps_ marks
-	directives that need the *srun* of level 4.
+	the job's directory must have on its worker.
 
 *host selection* (excluded..., allowed...)
 	The names in a script's *--exclude* and *--nodelist*.
@@ -1940,8 +1878,8 @@ has newer steps@4)
 *batch labels* (partition, account, qos, comment)
 	For listings. Each has at most 1,024 bytes.
 
-*job input* (job, path, name, tasks?@4,
-layers...@5, omitted layers...@5, is whole@5, is by task@5)
+*job input* (job, path, name, tasks?+,
+layers...+, omitted layers...+, is whole+, is by task+)
 	The output file or directory _path_ of an earlier job, to be staged at _name_. Both
 	are relative paths of at most 4,096 bytes. The job must be among _after_. A job has
 	at most 100 inputs. The worker adds them to the tree, and sends its keeper a
@@ -1949,8 +1887,8 @@ layers...@5, omitted layers...@5, is whole@5, is by task@5)
 	The files are placed on _layers_, whose jobs must be among _after_ too. _Omitted layers_ are
 	only compared, for a warning. _Is by task_ gives each task the files of its counterpart.
 
-*checkpoint* (attempt, tree, was, holders..., at, is deleted@4, is inherited@4, has only outputs@4, has outputs@4,
-keeps@5, older was@5, older?@5)
+*checkpoint* (attempt, tree, was, holders..., at, is deleted+, is inherited+, has only outputs+, has outputs+,
+keeps+, older was+, older?+)
 	The command of the same name.
 
 *older* (attempt, tree, holders..., at)
@@ -1960,8 +1898,8 @@ keeps@5, older was@5, older?@5)
 	Submitted or output files beneath a job input, without the tasks that the jobs in
 	_redone by_ have repeated.
 
-*checkpoint wish* (folder, every, rerun of@4, resumes@4, is given@4,
-is pattern@5, generation@5)
+*checkpoint wish* (folder, every, rerun of+, resumes+, is given+,
+is pattern+, generation+)
 	With _resumes_, the job inherits the newest checkpoints along the chain of _rerun of_.
 	_Is given_ means that an input from another job fills the directory.
 	With _is pattern_, _folder_ is a glob or a dot, and a checkpoint has only the changes.
@@ -1976,8 +1914,8 @@ is pattern@5, generation@5)
 *exec reading* (terminal?, terminal type)
 	_Terminal_ is as in job spec. _Terminal type_ becomes TERM.
 
-*job change* (priority?, time limit?, name?, replicas?@3, task limit?@4, gpus?@4,
-gpu memory bytes?@4, is awaited?@4)
+*job change* (priority?, time limit?, name?, replicas?+, task limit?+, gpus?+,
+gpu memory bytes?+, is awaited?+)
 	_Is awaited_ records whether the task that made a nested call is blocked on it, and
 	excludes other changes.
 	A time limit or task limit of 0 removes the limit. The GPUs can change only while the job
@@ -2010,21 +1948,21 @@ gpu memory bytes?@4, is awaited?@4)
 *environment variable* (name, value)
 
 *requirement* (gpus, kind?, gpu memory?, gpu share, gpu model, compute capability?, cpus?,
-memory?, frameworks..., environment, on, labels..., python?, data..., checks builds@3,
-platform?@3, built for?@3, image?@3, exclude...@4, avoid?@4,
-locked?@4, hosts?@4, is exclusive@4, same path@5, gpu code?@5, tools?@5, shell?@5)
+memory?, frameworks..., environment, on, labels..., python?, data..., checks builds+,
+platform?+, built for?+, image?+, exclude...+, avoid?+,
+locked?+, hosts?+, is exclusive+, same path+, gpu code?+, tools?+, shell?+)
 	Kinds: cuda, rocm, mps, xpu. Memory sizes are in bytes. _Built for_ is the platform of the
 	uploaded program, and applies if there is no _platform_. _Avoid_ is internal to the
 	scheduler, and a job that has it is refused.
 
-*locked environment* (file, key, options..., activation, compiles for gpu@5)
+*locked environment* (file, key, options..., activation, compiles for gpu+)
 	_File_ is the path of uv.lock or pixi.lock in the job's directory. _Key_ has 32 hex digits,
 	and names the environment in its owner's cache. _Options_ are passed to the tool. A worker
 	that lacks the environment reports *failed to start* with _needs build_. The state machine
 	then queues the task again, and assigns to that worker a new job whose _builds for_ names
 	the waiting one. _Build_ in the waiting job's summary names the new job.
 
-*avoidance* (busy gpus, places..., claimant?@5)
+*avoidance* (busy gpus, places..., claimant?+)
 
 *claimant* (person, span?, yields)
 	A job as access rules see it. _Span_ is the time until its processes are gone. If it
@@ -2046,12 +1984,12 @@ locked?@4, hosts?@4, is exclusive@4, same path@5, gpu code?@5, tools?@5, shell?@
 	A staged image is _.gpl/image.sif_ in the job's tree.
 
 *job python* (environment, peer, has sources, travels, has interpreter, arch, libc, libc
-for, serves uv@3, activation@3, os@3, has import hook@4)
+for, serves uv+, activation+, os+, has import hook+)
 	The submitter's Python environment. _Peer_ is a peer that has it in the same
 	directory.
 
 *data set* (kind, name, tree, size)
-	Kinds: folder, data, python, arguments, task files@5, tools@5.
+	Kinds: folder, data, python, arguments, task files, tools.
 
 *submitting shell* (visible cards, variables...)
 	In a private queue: the submitter's CUDA_VISIBLE_DEVICES, and the variables that a worker
@@ -2063,7 +2001,7 @@ for, serves uv@3, activation@3, os@3, has import hook@4)
 *held data* (set, peer, used at, pinned)
 
 *disk usage* (peer, inputs bytes, jobs bytes, copies bytes, other bytes, free bytes, is complete,
-caches bytes, homes...@5)
+caches bytes, homes...+)
 
 *home usage* (person, bytes)
 
@@ -2082,7 +2020,7 @@ caches bytes, homes...@5)
 *single* ()
 	The alternatives of a job's shape are single, array, gang and service.
 
-*array* (tasks, limit?, gaps..., grid?@4, gang?@5)
+*array* (tasks, limit?, gaps..., grid?+, gang?+)
 	_Gaps_ are up to 1,000 ascending ranges within _tasks_ that contain no tasks. Each
 	gap has a task before and after it.
 
@@ -2104,18 +2042,18 @@ caches bytes, homes...@5)
 	Value I is _first_ plus I times _step_, with a point before the last _decimals_ digits.
 	Zeros pad its integer part to _width_ digits.
 
-*gang* (nodes, launcher, more nodes, ranks per node, start timeout, own?, has newer
-launcher@3, detects newer launchers@3, extends start timeout@5)
+*gang* (nodes, launcher, more nodes, ranks per node, start timeout, own?,
+unused+, detects newer launchers+, extends start timeout+)
 
 *launcher* (runs, args..., env..., rank variable)
 	Runs: each rank, each node, first node.
 
-*service* (replicas, options?@3, peak replicas@3)
-	Level 3. One version of the service that the job spec names. _Options_ is required.
+*service* (replicas, options?+, peak replicas+)
+	One version of the service that the job spec names. _Options_ is required.
 	_Peak replicas_ is the highest value from which _replicas_ was reduced.
 
 *service options* (ready path, start timeout, idle?, has loss policy, owner, updates any owner,
-min ready?@4, update timeout?@4)
+min ready?+, update timeout?+)
 	_Ready path_ is "" for a TCP probe. Without _has loss policy_, a replica on an
 	unreachable peer is replaced. The peer that admits the job sets _owner_ to the submitter
 	of the first version. It updates another user's service only with _updates any owner_,
@@ -2148,16 +2086,16 @@ failure?, replicas..., last lines...)
 	The keeper message of the same name.
 
 *dependency* (job, after)
-	After: ok, any, fail, each@3, start@4.
+	After: ok, any, fail, each+, start+.
 
-*submitter* (client, peer, uid, person@3, account@4, device@5, counted as@5)
+*submitter* (client, peer, uid, person+, account+, device+, counted as+)
 	_Account_ is the name of _uid_, if _peer_ is a system worker that shares its accounts.
 	Submitters with the same account and user ID are the same user. So are those that
 	have the same fingerprint as _device_ or _client_. _Counted as_ replaces the name for
 	fair share and quotas.
 
 *roster* (version, members..., invitations..., key retired at?, first attempt,
-log keys...@4)
+log keys...+)
 	Gangs from _first attempt_ on use ask gang key. At most 4,096 _log keys_ are kept,
 	oldest first.
 
@@ -2171,26 +2109,26 @@ log keys...@4)
 *roster version* (epoch, changes)
 
 *member record* (name, role, key, host, peer, added at, expires at?, revoked at?, device,
-is ephemeral@3)
+is ephemeral+)
 	Roles: observer, user, admin, worker. _Peer_ is 0 for a person's device.
 
 *invitation* (hash, name, role, invited by, expires at, access for?, used by, is cancelled)
 
 *invite* (hash, name, role, valid for, access for?)
-	The alternatives of a roster change are invite, redeem, enrol, revoke and, from level 4,
+	The alternatives of a roster change are invite, redeem, enrol, revoke and
 	add log key.
 
-*redeem* (hash, key, host, peer, is ephemeral@3)
+*redeem* (hash, key, host, peer, is ephemeral+)
 
 *enrol* (members..., retires key)
 
 *revoke* (name, device?, reachable voters..., quorum)
 
 *add log key* (was, next, earlier...)
-	Level 4. Appends _next_, and replaces the copies of the keys in _earlier_. It has no
+	Appends _next_, and replaces the copies of the keys in _earlier_. It has no
 	effect unless _was_ is the newest key, or empty for the first.
 
-*audit event* (kind, number, request, at, by, action, subject, job@5)
+*audit event* (kind, number, request, at, by, action, subject, job+)
 	Kinds: membership, cluster, job. Unless _job_ is 0, the event is also a job action of that job.
 
 *unlisted peer* (id, name)
@@ -2202,67 +2140,57 @@ is ephemeral@3)
 	The alternatives of an outcome are exited, signalled, timed out, cancelled, failed
 	to start and lost.
 
-*signalled* (signal, core dumped, exceeded?@3)
+*signalled* (signal, core dumped, exceeded?+)
 
-*timed out* (signal, gpu idle limit@4, eviction@5)
+*timed out* (signal, gpu idle limit+, eviction+)
 	_Eviction_ is a cause, as in evict. It and _gpu idle limit_ are 0 if the time limit ended
 	the attempt.
 	_Signal_ is the signal that killed the process, or 0 if it exited by itself when
 	asked to.
 
-*cancelled* (signal, requeue@4)
+*cancelled* (signal, requeue+)
 	_Signal_ is as in timed out. _Requeue_ is the attempt's own request: none, requeue, or
 	requeue and hold.
 
-*failed to start* (errno, exit, message, needs build@4, lacks program@5, lends gpu@5)
+*failed to start* (errno, exit, message, needs build+, lacks program+, lends gpu+)
 	_Errno_ is 0 if the cause was not a system error.
 
-*lost* (why, is gone@3)
+*lost* (why, is gone+)
 	_Is gone_ confirms that no process is left. It is set only with on loss restart.
 
-*job summary* (id, name, submitter, submitter name, command..., state, submitted at,
+*job summary* (id, name, submitter, submitter name, command..., status, submitted at,
 started at?, ended at?, tasks, waiting, running, succeeded, failed, outcome?, where...,
 why, position, kept files, kept bytes, kept until?, left out bytes, client gone,
-description?, failed tasks..., cancelled, checkpoint, is own, status@3, user@3, copies?@3,
-submitted at level@3, service?@3, failing places...@4,
-build@4, folder@4, is call@4, record?@4, save failure@5, oversight?@5) _(+)_
+description?, failed tasks..., cancelled, checkpoint, is own, user+, copies?+,
+has no rows+, service?+, failing places...+,
+build+, folder+, is call+, record?+, save failure+, oversight?+)
 	_Folder_ is "" for a client that may not read the description.
-	_State_ is one of the strings queued, held, blocked, starting, running and ended.
 	_Position_ in the queue starts at 1. It is 0 for a job that is not queued or is
 	behind the first 10,000. _Left out bytes_ counts dropped output. _Description_ is
 	present only with _details_. For an array that reached its failure limit, _why_ is
 	"stopped by --max-failures", and _failed tasks_ includes the tasks cancelled as a
 	result. _User_ is the job's _submitted by_ if it was submitted with a client key,
-	and otherwise "". _Submitted at level_ is the cluster's feature level when the job was
-	submitted, or 0 if that was below 3.
-
-	Programs should read _status_, not the text. Clients of *gpl* 0.1.0 parse the text
-	instead, so it keeps the following form: the names in _state_, the value of _why_
-	above, the prefix "lost contact" in _why_, and the prefix "saved" in _checkpoint_.
-	A newer client falls back to the same text when _status_ is omitted.
+	and otherwise "". With _has no rows_, the state does not say which peers hold its results.
 
 *job status* (state, reason, checkpoint)
-	States: unknown, queued, held, blocked, starting, running, ended. Unknown means
-	that the sender did not report a status.
+	States: queued, held, blocked, starting, running, ended.
 
-	Reasons: none, held, dependency, retry delay, keeper upgrade, peer unavailable,
+	Reasons: none, held, dependency, retry delay, peer unavailable,
 	resources, lost contact, max failures, service, idle, update, quota, fair share,
-	preempted, pool, gpu idle@4, environment@4, begin time@4, requeued@4, reserved@5, drain@5.
+	preempted, pool, gpu idle, environment, begin time, requeued, reserved, drain.
 	For the last thirteen, see
 	*gpl-status*(1). Retry delay means that the next attempt is
-	not due yet. Keeper upgrade means that the running keepers do not support an
-	option of the job. Peer unavailable means that the job's possible peers are
+	not due yet. Peer unavailable means that the job's possible peers are
 	unreachable or accept no jobs. Lost contact applies to a job that is assigned to
 	an unreachable peer, and max failures to an array that reached its failure limit.
 
 	Checkpoint: disabled, not saved, saved.
 
-*peer summary* (id, view, state, up at, cpus lent, memory lent, part, address, version@3,
-feature level@3, keeper version@3, status@3, is ephemeral@3) _(+)_
-	_State_ is one of the strings up, unreachable, given up, draining and drained.
+*peer summary* (id, view, state, up at, cpus lent, memory lent, part, address, version+,
+keeper version+, is ephemeral+)
+	States: up, unreachable, given up, draining, drained.
 	_Part_ is the Raft role: leader, voter, learner, or "". _Address_ is where the
-	responding peer reaches this one, or "". _Status_ is _state_ as an enumeration:
-	unknown (not reported), up, unreachable, given up, draining, drained.
+	responding peer reaches this one, or "".
 
 *failing place* (peer, device, peer name, failures, last at, longest, next assignment,
 trials)
@@ -2271,7 +2199,7 @@ trials)
 
 *peer view* (name, id, host, accelerators..., environments..., problems..., labels...,
 holds..., cpus held, memory held, loads..., closed, reported at?, unreachable since?,
-data..., awaits gpus@4, rules...@5, deadlines...@5)
+data..., awaits gpus+, rules...+, deadlines...+)
 	A peer's last report, and the resources that jobs hold there. _Closed_ is the
 	reason why it accepts no new tasks, or "".
 
@@ -2283,25 +2211,25 @@ data..., awaits gpus@4, rules...@5, deadlines...@5)
 *start estimate* (at, peers...)
 	When and where a queued job starts if all jobs use their time limits. Sent only on request.
 
-*explanation* (verdict, headline, peers..., nearest, started tasks@3, reason@3,
-is deadlocked@4, blocking job@5, start?@5)
+*explanation* (verdict, headline, peers..., nearest, started tasks+, reason+,
+is deadlocked+, blocking job+, start?+)
 	_Blocking job_ holds a reservation, or is a parent that holds the GPUs. _Start_ is a start
 	estimate.
 	_Is deadlocked_ marks an awaited nested call that should fail to end a deadlock.
 	Without a job, it marks a requirement that alone exceeds the caller's quota.
 	Verdicts: fits, waiting, never, held, blocked. _Started tasks_ is the number of
-	tasks of a waiting array that are already assigned to peers. Below level 3,
-	_headline_ ends in "under way" if there are any. _Reason_ is as in job status.
+	tasks of a waiting array that are already assigned to peers.
+	_Reason_ is as in job status.
 
 *quota change* (person?, settings, resets)
 	Without _person_, it changes the default. _Resets_ removes the earlier settings first.
 
-*quota settings* (share?, gpus?, cpus?, memory?, default time ms?@5, max time ms?@5,
-default memory bytes?@5)
+*quota settings* (share?, gpus?, cpus?, memory?, default time ms?+, max time ms?+,
+default memory bytes?+)
 	An absent value is not changed. *gpl-quota*(1) lists the limits. A cap or limit of 2^64 - 1
 	means none.
 
-*quota* (share, caps, job@5)
+*quota* (share, caps, job+)
 
 *job limits* (default time ms, max time ms, default memory bytes)
 	The _job_ of a quota.
@@ -2315,10 +2243,10 @@ default memory bytes?@5)
 
 *gpu time* (measured ms, busy ms)
 
-*person usage* (person, quota, use, queued jobs, gpu ms, cpu ms, decayed cost, gpu time@5)
+*person usage* (person, quota, use, queued jobs, gpu ms, cpu ms, decayed cost, gpu time+)
 	_Decayed cost_ is the recent usage of *gpl-usage*(1), in CPU-milliseconds.
 
-*peer answer* (peer, fits, fit, report age?, environment, why, pool workers?@3)
+*peer answer* (peer, fits, fit, report age?, environment, why, pool workers?+)
 	Fits: yes, soon, no. _Pool workers_ marks the answer of a pool, and counts the workers
 	that it could add.
 
@@ -2336,14 +2264,14 @@ default memory bytes?@5)
 	unknown, gpu held, gpu memory used, environment missing, environment without
 	python, framework missing, framework version, framework backend, framework device,
 	environment stayed, environment architecture, environment libc, environment interpreter,
-	framework driver@3, framework architecture@3, gpu integrated@3, time left@3, pool@3,
-	platform@3, container runtime@3, failing@4, same path@5, reserved@5.
+	framework driver+, framework architecture+, gpu integrated+, time left+, pool+,
+	platform+, container runtime+, failing+, same path+, reserved+.
 
 *remedy* (change, now, effort)
 
-*result file* (task, path, size, mode, mtime, is link, is folder, attempt, stored?@3,
-was restarted@4, directory@4,
-is removed@5, is unfinished@5, role@5) _(+)_
+*result file* (task, path, size, mode, mtime, is link, is folder, attempt, stored?+,
+was restarted+, directory+,
+is removed+, is unfinished+, role+)
 	_Mtime_ is in nanoseconds since 1970. If two files have the same path, the one
 	from the later attempt is used. _Stored_ is nil for a file without a manifest.
 	_Was restarted_ marks a path outside the job's checkpoint directory that an earlier
@@ -2361,7 +2289,7 @@ is removed@5, is unfinished@5, role@5) _(+)_
 	_Message_ is "" if the files are listed, each with its own reason. _Attempt_ is set
 	if the manifest of that attempt records the problem.
 
-*result chunks* (job, holder, locations..., verify, source@4)
+*result chunks* (job, holder, locations..., verify, source+)
 	The peer that is asked relays the request to _holder_. With _verify_, the holder
 	checks each chunk's hash before it sends the chunk.
 	With _source_, the paths are those of the job's submitted tree.
@@ -2375,10 +2303,9 @@ is removed@5, is unfinished@5, role@5) _(+)_
 	Levels: ok, warn, fail.
 
 *peer offer* (name, host, accelerators..., environments..., problems..., labels...,
-feature level, closed, data..., others?, version@3, retiring keeper?@3, ephemeral?@3,
-awaits gpus@4, is leaving@4, links@4, path checks...@5, deadlines...@5)
-	_Feature level_ is the highest level that this peer allows the cluster to reach. With
-	_awaits gpus_, its cards are not known yet, and GPU jobs wait instead of being refused.
+unused, closed, data..., others?, version+, retiring keeper?+, ephemeral?+,
+awaits gpus+, is leaving+, links+, path checks...+, deadlines...+)
+	With _awaits gpus_, its cards are not known yet, and GPU jobs wait instead of being refused.
 
 *path check* (digest, is missing)
 	Whether the worker lacks a path that a queued job needs. _Digest_ is the 64-bit FNV-1a
@@ -2425,8 +2352,8 @@ is paused, is removed, failures, round start, last event, last error, engine pro
 *follower lag* (peer, entries)
 	Committed entries that the peer has not acknowledged.
 
-*peer load* (peer, gpus..., idle..., problem, sent bytes, received bytes, term, commit index, followers..., loop delay?@4,
-disk bytes@5, disk usable bytes@5)
+*peer load* (peer, gpus..., idle..., problem, sent bytes, received bytes, term, commit index, followers..., loop delay?+,
+disk bytes+, disk usable bytes+)
 	_Problem_ is the reason for missing readings. Only the leader reports _followers_.
 	_Loop delay_ is the longest delay of the event loop in the last one to two minutes.
 	The disk is that of the state directory. _Disk bytes_ is 0 if it is unknown.
@@ -2471,19 +2398,17 @@ disk bytes@5, disk usable bytes@5)
 
 *set engine problem* (problem)
 
-*retiring keeper* (version, feature level)
-	A keeper of a different release than its peer. Jobs that need a higher level are
-	not assigned there.
+*retiring keeper* (version, unused)
+	A keeper of a different release than its peer, which only finishes its attempts.
 
-*host facts* (name, os, arch, kernel, cpus, memory, libc, container runtimes...@3,
-emulated architectures...@3, runtimes without cuda...@4, can mount@5)
-	Runtimes: apptainer, podman, singularity@4, docker@4. An older reader gets apptainer for
-	singularity, and podman for docker. _Same path_ requires _can mount_ or an image.
+*host facts* (name, os, arch, kernel, cpus, memory, libc, container runtimes...+,
+emulated architectures...+, runtimes without cuda...+, can mount+)
+	Runtimes: apptainer, podman, singularity, docker. _Same path_ requires _can mount_ or an image.
 
 *accelerator* (id, kind, vendor, name, index, uuid, memory?, memory used?, unified memory,
 compute capability?, driver, pci, mig mode?, partitions..., usable, problems...,
-architecture@3, integrated@3, exclusive@3, outage@4, drained@4, outside bytes?@4, when
-busy@4, links...@4, has certain index@4, foreign holds...@5, counts processes@5, has display@5)
+architecture+, integrated+, exclusive+, outage+, drained+, outside bytes?+, when
+busy+, links...+, has certain index+, foreign holds...+, counts processes+, has display+)
 	Outages: none, faulty, unknown. Jobs wait for a card that has one. When busy: automatic,
 	wait, use. _Links_ rates the connection to each card by index; higher is better, and 0 is
 	unknown.
@@ -2491,30 +2416,30 @@ busy@4, links...@4, has certain index@4, foreign holds...@5, counts processes@5,
 *partition* (uuid, profile, memory?, gpu instance?)
 
 *python environment* (name, root, python, python version, frameworks: name=framework
-build, problems..., packages, contents@3, lacks headers@3)
+build, problems..., packages, contents+, lacks headers+)
 
 *framework build* (version, dist, dists..., editable, backends..., backend version,
-warnings..., architectures...@3)
+warnings..., architectures...+)
 
 *probe problem* (source, exit?, message)
 
-*attempt order* (attempt, job, allocation, description, try number, slot@4, may decline@5,
-tools path@5, gate@5)
+*attempt order* (attempt, job, allocation, description, try number, slot+, may decline+,
+tools path+, gate+)
 	The launch specification: everything needed to run the attempt. _Gate_ is what a job in a
 	slot waits for: watermark, none or grant.
 
-*allocation* (cpus, memory, devices..., environment, unified bytes@4, is last resort@4,
-borrows cpus@4)
+*allocation* (cpus, memory, devices..., environment, unified bytes+, is last resort+,
+borrows cpus+)
 	With _borrows cpus_, a nested call uses CPUs that callers hold.
 	_Unified bytes_ is GPU memory that also counts against the host's memory. With
 	_is last resort_, no other peer could run the job, and a refusal ends it.
 
-*resource limits* (memory bytes, processes, is enforced, max grace?@4)
+*resource limits* (memory bytes, processes, is enforced, max grace?+)
 
 *limit exceeded* (resource, limit, peak)
 	Resources: memory, processes. _Limit_ is 0 if the machine ran out.
 
-*isolation* (account, readable..., owner@4)
+*isolation* (account, readable..., owner+)
 	_Readable_ lists directories of the worker that the job may read. From _owner_, the root
 	helper resolves the same account.
 
@@ -2522,10 +2447,10 @@ borrows cpus@4)
 
 *device claim* (device, shared memory?)
 
-*renew* (asker, asked at, feature level@3)
+*renew* (asker, asked at)
 	The link message of the same name.
 
-*ended attempt* (attempt, started at?, outcome, at, outlived lease, program build@5)
+*ended attempt* (attempt, started at?, outcome, at, outlived lease, program build+)
 
 *known peer* (peer, name, addresses...)
 	_Addresses_ are in order of preference, in the syntax of *--peers*:
@@ -2576,16 +2501,16 @@ borrows cpus@4)
 
 # EXAMPLE
 
-A client of *gpl* 0.1.0 connects to _peer.sock_, cancels job 12, and tries to cancel job
+A client connects to _peer.sock_, cancels job 12, and tries to cancel job
 13. The client sends the lines marked >, and the peer those marked <.
 
 ```
 > 0f 00 00 00                       a frame of 15 bytes
 > 01 92 00 92 00                    format 1; request 0: hello
-> 93 01 01 c4 05 30 2e 31 2e 30     protocols 1 to 1, "0.1.0"
+> 93 06 06 c4 05 30 2e 35 2e 30     protocol 6, "0.5.0"
 < 0f 00 00 00
 < 01 92 00 92 00                    response to 0: hello
-< 93 01 01 c4 05 30 2e 31 2e 30
+< 93 06 06 c4 05 30 2e 35 2e 30
 > 08 00 00 00
 > 01 92 01 92 0c                    request 1: cancel job
 > 92 0c c0                          job 12, all tasks

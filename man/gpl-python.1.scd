@@ -17,7 +17,8 @@ makes the calls. Workers use their own copy. The package needs Python 3.8 or new
 
 *--install*
 	Install the package into the active Python environment, or else into your user
-	site-packages directory for python3. Repeat this after upgrading *gpl*.
+	site-packages directory for python3. Repeat this after upgrading *gpl*. Until then,
+	the package's remote calls raise an error that says so.
 
 *--path*
 	Print a directory that contains the package, for use in *PYTHONPATH*.

@@ -27,7 +27,7 @@ is rejected, unless it has *--allow-pending*. Jobs with *--preemptible* do not c
 against caps. Lowering a cap stops no running job.
 
 The limits for each job apply at submission, so a change does not affect existing jobs. The
-submitting command prints the defaults that a job gets. These limits need feature level 5.
+submitting command prints the defaults that a job gets.
 
 Quotas bind only members. A client with a shared key reports its own login name, and can
 report another one.
@@ -88,7 +88,7 @@ report another one.
 	Success.
 
 *1*
-	Permission is denied, or the cluster's feature level is too low. Shares and caps need level 3.
+	Permission is denied.
 
 *2*
 	Usage error.

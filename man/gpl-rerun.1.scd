@@ -16,8 +16,7 @@ its submitter and the owner of the peer can rerun it. Rerunning a service that h
 ended updates it, which replaces the original job; see *gpl-serve*(1).
 
 Jobs that are rerun together keep their dependencies (*--after*) on each other, and are
-submitted in that order. Other dependencies are not carried over. A
-peer that runs *gpl* 0.1.0 does not keep the order of jobs that get their original files.
+submitted in that order. Other dependencies are not carried over.
 
 If a dropped dependency has not succeeded, *gpl rerun* prints a warning. With
 *--after* _JOB_:each, a task whose counterpart is not rerun waits for the success of all
@@ -28,7 +27,7 @@ paths, Python environment and secrets. You can therefore fix a script and rerun 
 tasks. Project defaults, job files, environment
 files, the lists of *--each-line* and *--each-file*, and #SBATCH lines are not read again. Uploads from outside the
 project need the same permission as for *gpl run*. So does a tracked link, unless you have
-uploaded through it from this machine with gpl 0.4.0 or later, and its target is unchanged;
+uploaded through it from this machine, and its target is unchanged;
 see *gpl-job*(5).
 
 Inputs from other jobs (*--data* _JOB_:_PATH_) are fetched again, even if those jobs failed.
@@ -77,7 +76,7 @@ above, so pass *--as-it-was* to change an option but not the code.
 With the original files, only the paths that you name are uploaded. They are relative to the
 current directory. A new PYTHONPATH is passed as text, without copies of its directories.
 *--no-stage*, *--no-project-files*, and an *--environment* with a lock file or editable installs, need the current
-files. Any change to a job with its original files needs a peer of *gpl* 0.3.0.
+files.
 
 *--nodes* applies to each task of an array. A batch script keeps its nodes, and
 its _COMMAND_ must start with the script. A Python call keeps its function and arguments.

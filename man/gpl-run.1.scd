@@ -103,8 +103,8 @@ warning. A default of the project does not.
 	A waiting job counts only if the stop would let it start. It does not count if it is
 	preemptible or over its quota, or lacks only CPUs or memory. No job is stopped or
 	preempted for a job whose *--worker-data* or shared directory is unavailable on the
-	machine. This check needs gpl 0.4.0 on all machines (feature level 5), and does not
-	notice a missing program. A worker that isolates jobs checks only that the paths exist,
+	machine. This check does not notice a missing program.
+	A worker that isolates jobs checks only that the paths exist,
 	and not below private directories or symbolic links.
 
 *--grace* _DUR_
@@ -305,8 +305,8 @@ These options need a cluster. See *gpl-launcher*(5).
 
 *--start-timeout* _DUR_
 	Fail if the assigned machines are not all ready within _DUR_. The default is 5m, and starts
-	again while a machine is receiving the job's files, if all machines run gpl 0.4.0 or later
-	(feature level 5). An explicit _DUR_ is not extended. The job counts
+	again while a machine is receiving the job's files.
+	An explicit _DUR_ is not extended. The job counts
 	as running meanwhile. After a tenth of _DUR_, and at most 30 seconds, it names the machines
 	that have not connected, unless _DUR_ is less than 10 seconds.
 
@@ -407,9 +407,8 @@ start with ../ or be absolute paths inside the project.
 	available. On a GPU with unified memory, the amount is also reserved of the main memory.
 	Drivers report slightly less than a card's nominal size. Without *--gpu-share*, a card may
 	therefore fall short of a whole number of GiB by 1/128, so an RTX 4090 satisfies 24Gi.
-	Waiting for such a card needs feature level 4.
 	On an NVIDIA card with an active display, such a request also ignores outside use of up to
-	an eighth of the memory, and at most 2 GiB. In a cluster, that needs feature level 5.
+	an eighth of the memory, and at most 2 GiB.
 
 *--gpu-share*
 	Reserve only the *--gpu-memory* amount. Other jobs with *--gpu-share* may use the rest
@@ -665,7 +664,7 @@ without one. Each value is also in a variable: that of *batch-size* is *GPL_GRID
 
 An empty value is an empty argument. *{*_NAME_*?}* is like *{*_NAME_*}*, but an argument that
 consists only of it is left out if the value is empty. In a shell script, it must be unquoted
-for that. This form needs gpl 0.4.0 on every machine.
+for that.
 
 ```
 gpl run --grid amp=--amp, -- python3 train.py '{amp?}'
@@ -776,7 +775,7 @@ tiles is one device.
 A job without an environment is not checked. *HSA_OVERRIDE_GFX_VERSION* in your
 environment, in *--env* or on the command line turns the check off, unless the environment
 that you send has no ROCm build. If only a script or the worker sets that variable, pass
-*--no-build-check*. Jobs are checked once all machines run gpl 0.2.0.
+*--no-build-check*.
 
 gpl reads these files and imports nothing. *gpl devices --json* shows the result as
 *backend_version* and *architectures*. A value that is unknown rules nothing out.
@@ -922,8 +921,7 @@ settings for a local run. The tool gets a separate cache for the machine's setti
 variable for the cache is set. If it then cannot download the packages, the build warns and uses the usual cache.
 
 A build sees the machine's GPUs without holding one. With *hide_other_gpus*, it holds one of the job's GPUs if a
-package has no wheel. Such a build is never preempted. *uv cache clean* on the worker removes
-wheels that gpl 0.3.0 had compiled without a GPU.
+package has no wheel. Such a build is never preempted.
 
 The build is a job of the same owner that reserves no CPUs or memory, and may take 4 hours. If it fails or
 is cancelled, the attempts that waited for it fail with exit code 125. *--retries* repeats the build,
@@ -1020,7 +1018,7 @@ is *.gpl/image.sif* in the job's directory.
 - *gpl* does not know the architecture of an image in a registry. In a cluster of several
   platforms, pass *--platform*.
 - With *--nodes*, each node has one container for its launcher, its ranks and *gpl rsh*.
-  Such a job, like a session, needs gpl 0.4.0 on every machine. The *gpl* binary is mounted
+  The *gpl* binary is mounted
   into the container, so it must be the static build. The image must contain the launcher. Raise
   *--start-timeout* if a node must first pull a large image.
 - *gpl exec* starts another container of the same image, with the same mounts, except in a
@@ -1215,11 +1213,6 @@ _.gplignore_ withholds a modified one. Tracked files that were not staged count 
 
 *status* lists only the untracked files that the job has. Those from above the submitted directory
 need *--stage*.
-
-For a job from a subdirectory, _.git/mirror/bin/git_, the wrapper of gpl 0.3.0, runs git unchanged.
-It is always at the top of the work tree. It is also in the submitted directory if the command or a
-staged file mentions mirror/bin. Otherwise the submitted directory has no _.git_, because many
-programs would take it for the top of the project.
 
 Each submodule gets its own minimal _.git_. Filters configured by the repository are not
 run, so a file that needs one may appear modified.
@@ -1451,8 +1444,7 @@ The job has its own session and process group. Only standard input, output and e
 open, and every signal has its default disposition.
 
 The job runs with the umask of the process that submitted it, and so does a command that
-*gpl-exec*(1) starts in it. *gpl rerun --as-it-was* keeps the original job's umask. In a
-cluster that still has machines of version 0.1.0, the job gets the worker's umask.
+*gpl-exec*(1) starts in it. *gpl rerun --as-it-was* keeps the original job's umask.
 
 # JOB TERMINATION
 

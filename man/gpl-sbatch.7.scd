@@ -55,7 +55,7 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 
 *--ntasks-per-gpu*
 	The number of tasks that share a GPU. It determines the tasks from the GPUs, or the
-	GPUs from *--ntasks*. This option and *--overcommit* need gpl 0.3.0 on all peers.
+	GPUs from *--ntasks*.
 
 *--nodes*
 	The number of machines. For a range, the minimum is used. The script runs on the first
@@ -94,8 +94,9 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 
 *--exclude*, *--nodelist*
 	The machines to avoid, or to choose from: a list such as _n[01-03,7],login_, or a path
-	with a slash to a file that holds one. The expanded names may take 16 KiB. An unknown
-	name in *--exclude* causes a warning. *--on* and a local run override both options.
+	with a slash to a file that holds one. The expanded names may take 16 KiB. An invalid
+	list is an error. An unknown name in *--exclude* causes a warning. *--on* and a local run
+	override both options.
 
 	*--nodelist* applies only under *gpl-slurm*(1). It must name at least *--nodes*
 	machines, and its length is the default for that option.
@@ -289,7 +290,7 @@ these options:
 	first node. To use a single node, add *-N1 -n1*. A file of names is refused.
 
 *--wait*=_SECONDS_
-	Under *gpl-slurm*(1), kills the remaining tasks this long after the first one exits.
+	Kills the remaining tasks this long after the first one exits.
 	0 means never.
 
 *--export*
@@ -315,9 +316,8 @@ Each task gets a copy of standard input. Under *mpirun* only rank 0 gets it. If 
 pipe, a task waits when it is 256 MiB ahead of another. It stops waiting for a task on another
 machine that has read nothing for 30 seconds. The step fails if that task resumes reading.
 
-In two cases, tasks on other machines get no input, and *srun* warns. One is a machine with gpl
-0.2.0. The other is a pipe that the calling shell also reads, as in a *while read* loop, under
-*gpl run* and *gpl submit*.
+Under *gpl run* and *gpl submit*, tasks on other machines get no input from a pipe that the
+calling shell also reads, as in a *while read* loop. *srun* warns of that.
 
 *scontrol show hostnames* lists the job's machines. A job from *gpl-slurm*(1) has all its
 commands on the PATH of every node. Other jobs have *srun* and *scontrol*.

@@ -22,7 +22,7 @@ gpl-slurm - run Slurm's commands on a gpl cluster
 
 *gpl slurm install* links *sbatch*, *srun*, *squeue*, *sacct*, *scancel*, *sinfo*, *scontrol* and
 *sacctmgr* in _DIR_ to gpl. With _DIR_ on the *PATH*, tools that were written for Slurm use
-your gpl cluster. All of its peers must run gpl 0.3.0 or later.
+your gpl cluster.
 
 The command creates _DIR_ if necessary, and can be repeated. It changes nothing if another
 program in _DIR_ has one of those names. It reports if _DIR_ is not on the *PATH*, or hides

@@ -98,8 +98,7 @@ It is *-* for a job that ended without a recorded start.
 USER is the submitter. A job from another machine has that machine's name too:
 _ana@lab2_. A client without a local peer reports this name itself, and the name is not
 verified. Permissions depend on the client's key, which the details of the job show. The
-key is shown instead of the name if the client is gpl 0.1.0, or if the job was submitted
-while the cluster was below feature level 3.
+key is shown instead of the name if the job was submitted while a peer still ran gpl 0.1.0.
 
 A note after the command gives the reason for a wait or a loss, the progress of an array,
 and the number of output files that *gpl get* can fetch. That number includes files that
@@ -119,7 +118,7 @@ Python calls in a row share one line, except with _JOB_ or *--search*.
 
 With _JOB_, the lines *change* show the last 8 actions of people other than the job's owner,
 with their names and times. The line *locked* shows the values that *gpl modify --lock* has
-set. Both need feature level 5.
+set.
 
 ## Provenance
 
@@ -280,7 +279,7 @@ has the list *jobs*. Otherwise it has these keys:
 	True if there are two peers, and the second is down or behind.
 
 *feature_level*
-	The cluster's feature level. See *gpl-worker*(1).
+	The protocol number, which all peers and clients of a cluster share.
 
 *peers*
 	A list of peers.
@@ -300,7 +299,7 @@ has the list *jobs*. Otherwise it has these keys:
 	queued, held, blocked, starting, running or ended.
 
 *reason*
-	held, dependency, retry_delay, keeper_upgrade, peer_unavailable, resources,
+	held, dependency, retry_delay, peer_unavailable, resources,
 	lost_contact, max_failures, service (a *--service* is not ready), idle, update
 	(resources are passing between two versions of a service), quota (a cap of its owner),
 	fair_share (another person goes first), preempted, pool (see *gpl-pool*(1)),
@@ -308,7 +307,7 @@ has the list *jobs*. Otherwise it has these keys:
 	begin_time and requeued (see *gpl-sbatch*(7)),
 	gpu_idle (past its *--gpu-idle-limit*), reserved (a reservation keeps it from a machine),
 	drain (its machine or GPU is draining, or is due for maintenance) or null. Later releases may
-	add values. A peer of gpl 0.1.0 reports only lost_contact and max_failures.
+	add values.
 
 *why*
 	The reason as text. The wording may change.
@@ -488,8 +487,7 @@ With _JOB_ and no filter, a job has the object *used*.
 	The address at which the queried peer reaches this one.
 
 *version*, *keeper_version*, *feature_level*
-	The versions of the peer and its keeper, and the highest feature level that the peer
-	allows.
+	The versions of the peer and its oldest keeper, and the protocol number.
 
 *platform*, *container_runtimes*
 	A string such as "linux/x86_64", and a list that may have apptainer, singularity, podman

@@ -30,8 +30,8 @@ or its MIG slice. *unreserved, but busy* is a card at 10% or more that no job ho
 table of peers shows reservations, not measurements.
 
 A card that a local run or another cluster on the machine has held for 2 seconds shows that
-holder, such as "job 38 of ana in another cluster". Jobs are scheduled around it. Both need
-feature level 5. Clusters that have jobs for the same card take turns, of one job or 10
+holder, such as "job 38 of ana in another cluster". Jobs are scheduled around it.
+Clusters that have jobs for the same card take turns, of one job or 10
 seconds. A local run gets a turn too. Cards are not collected for a job that needs several. Overlapping shares do not give
 way, and neither does a Python interpreter that keeps getting calls.
 

@@ -46,19 +46,19 @@ The cluster keeps the usage of 10,000 people. Beyond that, it drops the idle per
 a quota who has the least recent usage.
 
 With *--since* or *--until*, the hours and BUSY cover that period, and the other columns are
-omitted. They come from daily totals in UTC, which start when the cluster reaches feature
-level 5 and outlive the jobs' records. The cluster keeps 50,000 totals, one for each person
+omitted. They come from daily totals in UTC, which
+outlive the jobs' records. The cluster keeps 50,000 totals, one for each person
 and day of use, and then drops the oldest day. The command warns if the period may include
 usage from before the first day on record.
 
 A GPU job's resources are free, and are no longer charged, once its last process is gone. The
 job counts as running until its results are stored. A machine does this for at most twice as many
 attempts as it has GPUs; further attempts keep their resources. So do services, failed tasks of
-arrays, calls that were assigned ahead, and all jobs while a machine runs gpl 0.3.0 or earlier.
+arrays, and calls that were assigned ahead.
 A job also keeps them for its own retry or requeue, for the next task of an array at its limit, and
 for a GPU job that depends on it, which would otherwise lose their turn.
 
-A service counts for its owner. From feature level 5 on, a job that is submitted from inside
+A service counts for its owner. A job that is submitted from inside
 another job counts for that job's owner, also under a rootless worker. A MIG slice or a *--gpu-share* job
 counts as a whole GPU, and all GPU models count the same.
 
@@ -101,9 +101,6 @@ positions are estimates, because the order changes with usage.
 
 *0*
 	Success.
-
-*1*
-	The cluster is below feature level 3, or below level 5 for a period.
 
 *2*
 	Usage error.

@@ -208,9 +208,9 @@ warning and omits the part from the next snapshot. The affected jobs can no long
 rerun from that peer. If the peer restarts before the next snapshot, it handles the file
 like any damaged snapshot.
 
-From feature level 3 on, the state includes each person's quota and usage, in parts of at
-most 64 people. From level 5 on, a part also has up to 256 daily totals, each (day, person,
-gpu ms, cpu ms, gpu time). Peers' records then include their access rules, and jobs' records
+The state includes each person's quota and usage, in parts of at
+most 64 people. A part also has up to 256 daily totals, each (day, person,
+gpu ms, cpu ms, gpu time). Peers' records include their access rules, and jobs' records
 their job oversight; see *gpl-protocol*(7).
 
 # COMPACTION
@@ -385,8 +385,7 @@ bytes of segments and snapshots, the length and checksum of the segment header, 
 record header. A snapshot's version is checked before anything else. If the header would
 be valid with the current version in its place, the version number itself is damaged.
 
-New commands and fields need no new file version. They have a feature level instead; see
-*gpl-protocol*(7).
+New commands and fields need no new file version. See *VERSIONS* in *gpl-protocol*(7).
 
 # SEE ALSO
 

@@ -107,8 +107,6 @@ the next start. On a shared machine, use a token file only with an observer's ke
   the first 200 active jobs. A search text is limited to 256 bytes.
 - A GPU's history covers at most 24 hours in 300 points. All GPUs of a view share 16,000
   points.
-- A peer of gpl 0.1.0 reports no load, job resources, job counts, services, pools or usage.
-  Each page of a search then covers 2,000 jobs.
 
 The JSON API under */api* is private to the page. Scripts should use the *--json* options.
 

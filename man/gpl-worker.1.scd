@@ -67,8 +67,8 @@ A relay may have the role worker. It sees which peers communicate, when and how 
 or cut their connections. It cannot read or change their traffic. It relays only between peers that
 have a direct link to it, and never to another address.
 
-With up to 16 permanent peers, each keeps a link to every other. In a larger cluster at
-feature level 4, only the voters and two _standbys_ do. The others connect to each other on
+With up to 16 permanent peers, each keeps a link to every other. In a larger cluster,
+only the voters and two _standbys_ do. The others connect to each other on
 demand, and receive changes of the cluster state late unless they need them. A command on
 such a peer may wait up to 2 seconds for it to catch up.
 
@@ -87,7 +87,7 @@ card. To make the worker forget a card that was removed, restart it while the dr
 works, or uninstall *nvidia-smi*. *--offer* can also leave the card out.
 
 If the driver has not listed the GPUs 4 seconds after the start, the worker offers its
-CPUs, and GPU jobs wait. Below feature level 4, the whole worker waits instead.
+CPUs, and GPU jobs wait.
 
 When a card vanishes, the driver may renumber the others. NVIDIA cards keep their IDs until
 the worker has forgotten the missing card and no job uses a GPU. Other renumbered cards
@@ -110,9 +110,6 @@ state, so start the worker after _nvidia-fabricmanager.service_, as the system u
 
 If *CUDA_VISIBLE_DEVICES* is set and not empty, the worker offers only the NVIDIA cards
 that it selects, unless *--offer* or *devices* is given.
-
-A cluster below feature level 4 withdraws faulty cards, but ignores busy ones, cannot drain
-a single card, and does not steer jobs away from the places where they fail.
 
 To take one card out of service, see *drain* in *gpl-peers*(1).
 
@@ -278,160 +275,37 @@ leaves the worker running. A problem that shows only at the start, such as a por
 leaves it stopped; the command then prints the reason.
 
 The worker executes the new binary itself, so it keeps its user, limits and cgroup, and in
-the foreground also its process ID. A worker of *gpl* 0.1.0 cannot do that. If a systemd
-unit named _gpl\*_ runs it, the command runs *systemctl restart*, which starts the unit's
-own binary. Otherwise it stops the worker and starts a new one in the background. Under
-any other supervisor, restart a 0.1.0 worker through that supervisor instead.
+the foreground also its process ID.
+A private queue that is running is restarted too.
 
-To upgrade a cluster, install the new binary and run *gpl worker restart* on one machine
-at a time. The keeper of the old release is replaced the first time that it has no running
-job. Once every peer supports a new _feature level_, the cluster moves to it, and older
-releases can no longer be peers. To prevent that, set *max_feature_level* in
-*gpl.toml*(5).
+Peers of different releases do not connect to each other, which counts as a loss of contact.
+So install the new binary everywhere, and then restart all workers together.
+_docs/upgrading.md_ has the steps. A new keeper gets all new jobs. The earlier one finishes
+its own, and exits. A keeper older than 0.4.0 must be idle.
 
-## Mixed versions
+The Debian package restarts the system worker, with two exceptions that it reports:
 
-The feature level determines which options jobs can use. It is 5 for 0.4.0, 4 for 0.3.0, 3 for 0.2.0
-and 1 for 0.1.0; *gpl-protocol*(7) lists what each adds. A job with a newer option is refused, and
-the error names the machines to upgrade. A retired machine holds the level back until
-*gpl peers forget*.
+- The new gpl rejects the worker's options or configuration, or the keeper is too old.
+- The release changes, and the machine runs a service or a job with *--on-loss retry* or *fail*.
 
-Until the level is 5 and every keeper runs 0.4.0, a job gets only the current directory, and loses
-what it writes to _../_. From a subdirectory, git shows it only the state at submission, and *gpl*
-warns once. *--same-path* and options that name a place above the job's directory need level 5.
-Older clients download _../x_ as _.gpl-parent-1/x_.
+## Stored data
 
-The level rises within seconds of the last machine's upgrade, and at once on a single
-machine. It never decreases. An unreachable peer counts with the version that it last
-reported. *gpl doctor* and *gpl peers --json* show the level. Run them on an upgraded
-machine, because a 0.1.0 peer does not report versions.
+A worker converts the state directory of any earlier release when it starts. That release
+cannot open it afterwards. After *kill -9*, a power failure or a full disk, start the worker
+again, which repeats or finishes the conversion.
 
-The old keeper also runs new jobs. A job with an option that it does not know runs on
-another machine, or waits; *gpl explain* gives the reason. A 0.1.0 keeper applies no
-limits, and *gpl forward* cannot reach its jobs.
+Commit 78f5371, which prints the version 0.1.0 but has no *gpl top*, used another format.
+These limits apply only to it:
 
-An ephemeral worker of the old release keeps running jobs, and holds the level back until
-it leaves. Once the level has risen, such a worker exits at startup and names the version
-to install. A Slurm pool starts new workers with the binary of its peer. A pool whose
-*--gpl-path* or image has the old release pauses; upgrade it and run *gpl pool resume*.
-
-Clients are independent of the level. From 0.1.0 on, any client works with any peer, with
-the features that both support. An older client does not show the details of a job that
-uses newer options, and reruns such a job with its original files.
-
-If an older release is started after the level has risen, *gpl worker --detach* may not
-return. With 0.1.0, *gpl status* there may show an empty queue. Nothing is lost, and
-*peer.log* has the reason. Install the new release again and run *gpl worker restart*.
-
-## From 0.1.0
-
-The error "takes no words but stop" means that the 0.1.0 binary is still first in PATH. If
-a restart through a supervisor or container would also end the worker's jobs, drain the
-worker first. Before a downgrade to 0.1.0, remove *max_feature_level* from *gpl.toml*(5),
-because that release refuses unknown keys.
-
-The system worker needs the new unit file, *systemctl daemon-reload*, and *systemctl
-restart* instead of *reload*. Until then, its new jobs fail with that advice.
-
-- Running jobs continue as the user *gpl*. They can still read the key, and can control
-  the new worker, which can act as any job account. Run *sudo gpl peers drain* first
-  unless you trust them.
-- The old keeper gets no new jobs. They run elsewhere, or wait until its jobs have ended.
-  Cancel its services to get there.
-- Jobs get new home directories, and cannot read caches in _/var/lib/gpl_ or other files
-  that are private to *gpl*.
-- To keep the earlier behaviour, set *isolate_jobs = false* and *limits = "warn"* in
-  _/etc/gpl/gpl.toml_.
-
-# MIGRATING FROM FORMAT 1
-
-Format 1 is the state format of commit 78f5371, which prints the version 0.1.0 but has no
-*gpl top* command. Elsewhere in this manual, 0.1.0 means the later commit 21ac9a7.
-COMPATIBILITY in *gpl*(1) lists the changes in behaviour.
-
-A peer of format 1 cannot take part in a rolling upgrade, because its log entries have
-another encoding. Stop the whole cluster, then start the new release. Each worker migrates
-its own state directory on its first start.
-
-. Let running jobs end. With the old gpl, run *gpl peers drain* on each machine; it
-  returns when the machine is idle. Queued and held jobs can stay in the queue.
-. Install the new gpl on every machine.
-. Run *gpl worker stop* on every machine, or stop the service.
-. If you may want to go back, copy _~/.local/state/gpl_ now (_/var/lib/gpl_ for the system
-  worker). The old release cannot open a migrated directory. To go back, stop all workers
-  and put the copies in place on every machine.
-. Start the worker on every machine, in any order, with the options that it had. It prints
-  *migrating DIRECTORY (N jobs) from format 1*.
-. Run *gpl peers resume* on each machine that you drained.
-
-A machine without a worker needs no steps. Its history of local runs is migrated by the
-first command that uses it.
-
-## Data after the migration
-
-Queued and held jobs
-	Same numbers, options, priorities and dependencies; their files and secrets are kept.
-
-Ended jobs
-	Same outcomes; *gpl logs*, *gpl get* and *gpl rerun --as-it-was* work.
-
-Jobs that ended after the worker stopped
-	Outcome, output and files are reported on the first start.
-
-Jobs that were running when their keeper or machine stopped
-	Lost, or run again with *--on-loss retry*, as after a reboot.
-
-Local runs (*gpl history*)
-	Command, outcome, times and files; the week for which files are kept starts again.
-
-Cluster key, peer identity, membership, known addresses, drain state
-	Unchanged.
-
-## If the migration stops
-
-The migration writes the new files beside the old ones, commits with one rename, and then
-moves them into place. Output and result files are not copied. In each case below the
-worker prints the reason and exits with 1.
-
-The old worker is running
-	The directory is unchanged. Run *gpl worker stop*.
-
-The old keeper has running jobs
-	The directory is unchanged; the jobs keep running. Start the worker again after they end.
-	An idle keeper is ended automatically.
-
-The disk is full, before the commit
-	The directory is unchanged; the old release still works. Free space and start the worker
-	again.
-
-The disk is full, after the commit
-	No release starts on the directory. Free space and start the new worker again.
-
-The log is damaged
-	The directory is unchanged. Restore a backup, or see *gpl-wal*(5).
-
-A log entry is too large for the new format
-	The directory is unchanged. Run one job with the old release, then upgrade again.
-
-After *kill -9* or a power failure, start the new worker again. It repeats or finishes the
-migration.
-
-A migrated peer refuses to connect to a peer that still has format 1, and names that peer
-in its log. The cluster schedules jobs again once a majority of its voters has migrated.
-
-## Limits
-
-- The migration needs free space for a second copy of the log, and for the files of all
-  remembered jobs without compression. Format 1 stored these files compressed. Cached
-  files that no job needs are dropped.
-- Format 1 did not record when output was written, so *gpl logs --timestamps* and
-  *--since* have no times for it.
-- A snapshot of format 1, taken after 100,000 log entries or 64 MiB, does not record on
-  which peer an ended job ran or when it started. *gpl status* may omit these for such
-  jobs. It does not count lost attempts either, so *GPL_ATTEMPT* of a job that was lost
-  before the snapshot can be lower.
-- The two releases lock GPUs in different places. If several users run workers on one
-  machine, upgrade them together.
+- The conversion needs free space for a second copy of the log, and for the files of all
+  remembered jobs without compression. Cached files that no job needs are dropped.
+- If a log entry is too large for the new format, the directory is unchanged. Run one job
+  with the old release, then upgrade again.
+- *gpl logs --timestamps* and *--since* have no times for its output.
+- *gpl status* may omit where and when a job ran, if it ended before the last snapshot.
+  *GPL_ATTEMPT* does not count the attempts that were lost before that snapshot.
+- It locks GPUs in another place. If several users run workers on one machine, upgrade
+  them together.
 
 # STARTING AT BOOT
 
@@ -468,7 +342,7 @@ happens if the worker was not running and its keeper gets SIGTERM.
 The units allow 10 minutes for all of this. systemd ends a user's units after 2 minutes, unless
 *TimeoutStopSec* of user@.service is raised. A job that is killed then resumes from its
 previous checkpoint. Jobs of a detached worker are signalled by systemd too, and may get
-SIGTERM twice. A keeper of gpl 0.2.0 saves no last checkpoint.
+SIGTERM twice.
 
 # OTHER USERS
 
@@ -537,9 +411,8 @@ unit: run *sudo systemctl edit gpl-helper@.service*. Limits of the control group
 once, and settings such as *ProtectHome=* after a reboot. *gpl doctor* and the worker's log
 name restrictions that only _gpl-worker.service_ has.
 
-Jobs get the worker's CPU affinity, niceness, umask and resource limits. A worker
-whose unit grants the capabilities of gpl 0.2.0 starts the helper itself and then drops
-them. Its jobs stay in its unit and get no cgroups.
+Jobs get the worker's CPU affinity, niceness, umask and resource limits. The worker
+refuses to start under a unit that grants it capabilities.
 
 While a job runs under an existing account, the helper keeps a login session of that account
 open, so that a logout does not delete the job's shared memory.
@@ -573,11 +446,11 @@ have the same users. The worker then records the name and ID of each user who su
 its socket, and runs jobs that have such a record under that account. Users with the same
 name and ID are one owner. A *local:* line takes precedence on the submitting machine.
 
-Nothing is recorded by a rootless worker, by a machine with the role *worker*, or while the
-cluster has a machine older than 0.3.0. Nothing is recorded for an ID below *UID_MIN* of
+Nothing is recorded by a rootless worker, or by a machine with the role *worker*.
+Nothing is recorded for an ID below *UID_MIN* of
 *login.defs*(5), from 61184 to 65535, or in gpl's own range. A name must have at most 64
 letters, digits and characters of *.\_@-*. Jobs without a record, and all jobs on a machine
-without the line, get generated accounts. gpl 0.2.0 rejects a table with this line.
+without the line, get generated accounts.
 
 A job under a shared account has that account's groups except root, and the groups of the
 user *gpl*.

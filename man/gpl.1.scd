@@ -567,8 +567,7 @@ moves to _private/_ in the state directory, and stays private. To remove it, del
 # SSH
 
 With *--peers ssh://HOST*, the peer on the host relays everything for the other machines.
-The host needs gpl 0.2.0 or newer. Its running peer may be older, but must not have the
-role worker.
+That peer must not have the role worker.
 
 An address is *ssh://[USER@]HOST[:PORT]*, of at most 512 bytes. *HOST* is a name, an alias
 from _~/.ssh/config_, or an IP address, with brackets for IPv6. Names consist of ASCII
@@ -588,7 +587,7 @@ jobs. A second laptop has another key, unless you copy the file.
 Fair share counts your jobs under the name of this machine's previous job, unless an
 administrator has set a quota for the login. An administrator also gets the jobs that were
 submitted without such a key under a login that this machine has used. Both rules consult the
-newest 100,000 jobs. They need gpl 0.4.0 on every machine.
+newest 100,000 jobs.
 
 If several login nodes share one name, use the name of the node that runs the peer. When
 you reach another node with the same home directory, the error names the right one.
@@ -888,44 +887,10 @@ Commands, flags, exit codes, JSON keys and values, configuration keys, job varia
 the Python API keep working in later releases. State directories of an earlier release
 open with all their contents.
 
-The following changed between format 1 (see *gpl-worker*(1)) and release 0.1.0:
-
-*gpl rerun* in the job's directory
-	Used the files that the job had, and now uses the current ones. *--as-it-was* has the old
-	behaviour.
-
-SIGQUIT in *gpl run*
-	Went to the job, and now detaches. Use *gpl exec JOB -- kill -QUIT PID*.
-
-SIGINT, SIGTERM and SIGQUIT in *gpl attach*
-	Went to the job, and now detach. Use *gpl cancel*.
-
-Python environment of a job
-	Was the worker's, chosen by *--framework*, and is now the one that is active at
-	submission. *--environment none* has the old behaviour.
-
-*gpl get* from a cluster
-	Removed the files from the peer, and now leaves them there. Run *gpl forget* afterwards.
-
-Names of local runs
-	Were 3, and are now L3. 3 still works without a cluster or with *--local*.
-
-The JSON key *failed*
-	No longer counts cancelled tasks. Add *cancelled*.
-
-*GPL_ATTEMPT*
-	Identified the attempt, and now counts a task's attempts from 1.
-
-*--out* onto a file that changed locally during the job
-	Overwrote it, and now writes NAME.gpl-JOB.
-
-*--retries*
-	Retried at once, and now waits 100 ms, doubling up to a minute.
-
-Staging of a git work tree
-	Read git's index itself, and now runs git, or uses .gitignore files without it.
-
-Only release 0.1.0 refuses a memory size without a unit.
+A command and its peer must have the same protocol number, which only a release with a new
+minor or major version changes. Otherwise the command names both versions and the fix, and
+exits with 125. It does not run the job locally instead. If your private queue still runs an
+earlier release, *gpl worker restart* replaces its peer and keeps its jobs.
 
 # ENVIRONMENT
 

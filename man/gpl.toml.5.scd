@@ -103,7 +103,7 @@ line and the closest known key. For size limits, see LIMITS in *gpl*(1).
 *prefetch* = *true*|*false*
 	Whether this worker fetches the files and environments of the GPU jobs that it will
 	probably run next, while its GPUs are busy. A machine with the role worker fetches only for
-	jobs that are assigned to it. All machines must run gpl 0.4.0 or later (feature level 5).
+	jobs that are assigned to it.
 	Default: *true*.
 
 *max_cache_size* = "_SIZE_"
@@ -118,12 +118,6 @@ line and the closest known key. For size limits, see LIMITS in *gpl*(1).
 *vote* = *true*|*false*
 	Whether this peer may be a voter. Set it to false on a machine that sleeps, and restart
 	the worker. The peer still votes while no other can take over. Default: true.
-
-*max_feature_level* = _N_
-	Keeps the cluster's feature level at or below _N_ (1 or more) while this peer is a
-	member, so that an upgrade can be undone and older releases can join. It cannot lower
-	the level. Level 3 is *gpl* 0.2.0. Level 1 is 0.1.0, which does not know this key.
-	Default: the highest level that this release supports.
 
 ## Network
 

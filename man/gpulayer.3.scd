@@ -75,8 +75,7 @@ downloaded, the call raises *Error*. In a map, the last result does.
 	be rerun, and an argument is sent again for each call. A transfer survives a lost
 	connection. After 10 minutes without one, a call that lacks an argument raises *Error*.
 	After one minute, a result is stored as usual. The option has no effect on a *map* of
-	several calls, on coalesced calls, on actors, or while the cluster has a machine with an
-	earlier gpl.
+	several calls, on coalesced calls or on actors.
 
 f(x)
 	Call the function locally.
@@ -155,8 +154,8 @@ f.*options*(options)
 
 *spawn* returns once the cluster has committed the job and has its files and arguments. It
 waits for futures among the arguments, uploads their values, and raises their exceptions.
-It raises *Error* without a cluster or a private queue, with _stream_ or _no_stage_, and while any machine has
-a gpl before 0.3.0. _coalesce_ has no effect. The function's printed output stays in its
+It raises *Error* without a cluster or a private queue, and with _stream_ or _no_stage_.
+_coalesce_ has no effect. The function's printed output stays in its
 log, and _out_ files stay in the cluster until *get*().
 
 job.*result*(timeout=None, trust=False)
@@ -200,7 +199,7 @@ _restarts_
 _concurrency_
 	The number of calls that each instance runs at once, from 1, the default, to 10000.
 	Calls still start in order. Above 1, plain methods run in threads, which lack the
-	thread-local state of the constructor. This needs gpl 0.3.0 on all machines.
+	thread-local state of the constructor.
 
 The decorator adds *remote* and *options* to the class, which otherwise stays as it is.
 Applied to an existing class, as in *actor*(Class), it returns an object with these two
@@ -248,7 +247,7 @@ replicas, the inputs of a *map* that were on the unreachable one also go to the 
 may therefore run twice. An actor ends itself after an hour without a connection.
 
 An actor opens no network port. It listens on a Unix socket in a private directory, which
-*gpl* connects only to the job's owner. Actors need gpl 0.2.0 on all peers.
+*gpl* connects only to the job's owner.
 
 An actor keeps its copy of your files, whatever you edit afterwards. An exception in a
 method does not end it. After Ctrl-C in a call, the method keeps running and later calls
@@ -265,7 +264,7 @@ seconds to end.
 # GENERATORS
 
 *stream* calls a function or method that returns a generator or another iterator, plain or
-async. It needs gpl 0.3.0. The resulting *Stream* is an iterator and a context manager, in
+async. The resulting *Stream* is an iterator and a context manager, in
 both the plain and the async form. It works only in the process that created it. Its _job_
 attribute is the job number.
 
@@ -311,8 +310,8 @@ too, regardless of its timeout.
 
 An unreachable worker gets one minute to return. After that, or at once if the value is
 known to be lost, the call runs again as a new job with its original files and arguments.
-This happens up to _retries_ times, or once with only _on_loss_="retry" or "restart". It
-requires gpl 0.3.0 on every machine. A call that was submitted with the Future before the
+This happens up to _retries_ times, or once with only _on_loss_="retry" or "restart".
+A call that was submitted with the Future before the
 outage waits until a holder returns or is removed. A function that is not deterministic may
 give later readers a different value.
 
@@ -333,7 +332,7 @@ has ended, but not an actor or a generator.
 
 Each call of a *map* has its own checkpoint, so _chunksize_ has no effect, and the limit is
 1,000 calls. Each call starts a new interpreter. Exceptions are raised when the job has ended.
-The option needs a cluster with gpl 0.4.0 on every machine, and is never taken from the
+The option needs a cluster, and is never taken from the
 project's defaults.
 
 # NESTED CALLS
@@ -355,7 +354,7 @@ concurrent.futures. A wait with a _timeout_ argument does not count, nor does po
 caller with a running thread or a pending asyncio timer, so its call stays queued. To avoid such a
 wait, request GPUs only for the inner function.
 
-Lending and the detection of deadlocks need gpl 0.3.0 on every machine. A machine with the
+A machine with the
 role worker refuses nested calls. The jobs of an ephemeral worker do not find its peer, so
 their calls run as they would from a shell on that machine, usually without a cluster.
 
@@ -392,9 +391,6 @@ Arguments of 1 MiB or more are not uploaded if your own worker on this machine c
 the call at once, or is the only one that can run it. The call then runs on that worker,
 maps them into memory, and cannot be repeated with *gpl rerun*. Results of that size return
 the same way.
-
-Until all peers and keepers run gpl 0.2.0, values are plain pickles that pass through the
-caller, and *submit* waits for futures among its arguments.
 
 # MODULES
 
@@ -504,8 +500,6 @@ These two declare an actor to type checkers:
 *method*
 	A decorator for each method that is called remotely. It returns the function unchanged.
 
-A program that uses them needs gpl 0.3.0 on all machines. Otherwise its calls raise *Error*.
-
 Arguments are not checked in a call whose first or second argument is a Future, or in a
 *map* with _return_exceptions_ or more than two iterables. The values in _kwargs_ are not
 checked, and mypy does not check the inputs of such a map.
@@ -513,8 +507,8 @@ checked, and mypy does not check the inputs of such a map.
 # HYDRA
 
 The package is installed together with _hydra_plugins/gpulayer_launcher.py_. With
-*hydra/launcher=gpl*, each run of a sweep is a function call. The launcher needs gpl
-0.3.0 on all machines. Its settings are the options of *function*, except _coalesce_ and
+*hydra/launcher=gpl*, each run of a sweep is a function call.
+The launcher's settings are the options of *function*, except _coalesce_ and
 _stream_. They are resolved for each run, so they can refer to swept values.
 
 A run's output directory is added to _out_. Other files stay on the worker unless _out_

@@ -36,6 +36,11 @@ foreach(layer IN LISTS layers)
   add_test(NAME ${layer} COMMAND ${layer}_tests)
 endforeach()
 
+# These tests also replay the rules of earlier releases.
+foreach(layer core wire)
+  target_sources(${layer}_tests PRIVATE "${CMAKE_SOURCE_DIR}/src/migrate/replay_rules.cc")
+endforeach()
+
 # These tests of the posix layer also run on the portable back end.
 add_executable(portable_tests posix/change_watch_test.cc posix/file_system_test.cc posix/packet_socket_test.cc
   posix/socket_test.cc)

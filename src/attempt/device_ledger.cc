@@ -139,7 +139,7 @@ std::string_view hold_origin(std::string_view keeper) {
 }
 
 /// Adds the origin to the holder's name. Returns false if the hold may be one of `keeper`, as is
-/// any of this user from before 0.4.0.
+/// any of this user without an origin.
 bool name_foreign_hold(const std::string& bytes, uid_t user, std::string_view keeper,
                        DeviceHold& hold) {
   const Result<posix::Record> record = posix::Record::decode(bytes);

@@ -9,8 +9,7 @@ namespace gpl::attempt {
 static std::string requeue_obstacle(const JobDescription& job, const AttemptSite& site) {
   const RequeuePolicy policy = *(*job.spec.batch)->requeue;
   if (policy == RequeuePolicy::refused) return "it has --no-requeue";
-  if (policy == RequeuePolicy::unsupported)
-    return "it was submitted by or to a gpl older than 0.3.0";
+  if (policy == RequeuePolicy::unsupported) return "it was submitted before gpl could requeue jobs";
   if (!site.kill_at) return "it runs without a queue. Start a worker with 'gpl worker --detach'";
   if (is_service(job)) return "it is a service";
   return job.spec.pass_stdin ? "its input cannot be repeated" : "";

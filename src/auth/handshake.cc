@@ -80,8 +80,7 @@ Error no_gpl() {
 }
 
 Error refused(Role role) {
-  if (role == Role::member)
-    return {Code::denied, "that machine belongs to another cluster, or runs a gpl without members"};
+  if (role == Role::member) return {Code::denied, "that machine belongs to another cluster"};
   const std::string shown = role == Role::peer ? "show" : "derive " + std::string(name_of(role));
   return {Code::denied,
           "this machine's key was refused: it belongs to another cluster, or the cluster's key was "

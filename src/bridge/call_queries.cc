@@ -61,8 +61,7 @@ Result<std::string> query_call_result(client::Session& session, JobId id) {
     return query_response("lost", "its output exceeded the log limit, or the disk was full");
   if (!answer) return query_response("lost", client::format_unanswered(*job.outcome));
   // Without this report, the value is only kept for longer.
-  if (job.is_own && job.description && is_spawned_call(job.description->spec) &&
-      session.level() >= spawn_record_level)
+  if (job.is_own && job.description && is_spawned_call(job.description->spec))
     (void)client::send_reports(session, {{id, TaskId{}, {}, true}});
   return answer_response(*answer, job.is_own);
 }

@@ -115,16 +115,9 @@ FunctionCalls::Told package_events(PackageChannel& channel, std::uint64_t id) {
       [&channel, id](JobId job) { channel.send(id, PackageEvent::taken, job.value); }};
 }
 
-void greet_package(PackageChannel& channel, bool has_cluster, client::CallFormats formats,
-                   bool offers_queue = false) {
-  const FeatureLevel older = formats.packed ? decltype(JobSpec::call_format)::added_in : 1;
-  const FeatureLevel level =
-      !has_cluster || formats.streamed ? decltype(JobSpec::has_newer_calls)::added_in : older;
+void greet_package(PackageChannel& channel, bool has_cluster, bool offers_queue = false) {
   const Json abilities = {
-      {"packed", formats.packed},
-      {"streamed", formats.streamed},
-      {"level", level},
-      {"variables", true},
+      {"protocol", wire::protocol},
       {"queue_options", offers_queue ? Json(jobspec::queue_options()) : Json(nullptr)}};
   channel.send(0, PackageEvent::hello, has_cluster ? 1 : 0, abilities.dump());
   channel.flush();
@@ -136,7 +129,7 @@ Status run_package_job_here(const jobspec::Surroundings& around, bool is_local) 
   posix::signal_when_parent_ends(SIGTERM);
   const client::Voice voice{false};
   PackageChannel channel(nullptr);
-  greet_package(channel, false, {true, false},
+  greet_package(channel, false,
                 !is_local && std::getenv("GPL_JOB_ID") == nullptr &&
                     client::preferred_cluster(around.folders).empty());
   std::vector<std::string> records = PackageChannel::read();
@@ -194,7 +187,7 @@ class PackageServer {
 
   Status serve() {
     outlive_enclosing_job();
-    greet_package(channel_, true, client::supported_call_formats(session_).value_or({}));
+    greet_package(channel_, true);
     bool has_input = false;
     posix::Watch input;
     Result<posix::Watch> watch =
@@ -304,7 +297,8 @@ class PackageServer {
     if (records.size() < 3) return wait(id, prepared.value());
     client::SubmissionRequest job = *prepared.value();
     job.job.spec.command = {asked.at("name").get<std::string>()};
-    *job.job.spec.has_newer_calls = asked.contains("requires");
+    // This tells a generator from other streamed calls.
+    *job.job.spec.is_generator = asked.contains("generator");
     if (asked.at("only_now") && !fits_now(job.job.requirement)) {
       channel_.send(id, PackageEvent::busy);
       return success();
@@ -444,12 +438,24 @@ class PackageServer {
   posix::Timer clean_up_;
 };
 
+/// Removes the package's variable, which is not meant for jobs.
+Status check_package_protocol() {
+  constexpr const char* variable = "GPL_PACKAGE_PROTOCOL";
+  const char* stated = std::getenv(variable);
+  const bool matches = stated != nullptr && stated == std::to_string(wire::protocol);
+  ::unsetenv(variable);
+  if (matches) return success();
+  return Error{Code::unsupported, "the gpulayer package is of another version than gpl " GPL_VERSION
+                                  ". Run 'gpl python --install' in this Python environment"};
+}
+
 }  // namespace
 
 int serve_package(const client::ClusterChoice& cluster, const client::Voice& voice) {
   const pid_t caller = ::getppid();
   ::signal(SIGPIPE, SIG_IGN);
-  Result<jobspec::Surroundings> around = jobspec::look_around();
+  const Status matches = check_package_protocol();
+  Result<jobspec::Surroundings> around = matches.ok() ? jobspec::look_around() : matches.error();
   const Result<std::unique_ptr<client::Session>> session =
       around.ok() ? client::find_cluster(cluster, around.value().folders, voice) : around.error();
   if (!session.ok()) {

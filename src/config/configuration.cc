@@ -90,19 +90,6 @@ void read_labels(probe::TomlTable& table, Lending& lending) {
             [](const Label& a, const Label& b) { return a.key < b.key; });
 }
 
-/// A level above the newest is accepted, so that one file can serve several releases.
-void read_max_feature_level(probe::TomlTable& table, FeatureLevel& level) {
-  const auto value = table.integer("max_feature_level", "for example, 1");
-  if (!value) return;
-  if (*value < first_feature_level)
-    return table.refuse(
-        "max_feature_level", Code::invalid,
-        "'max_feature_level' is " + std::to_string(*value) + ", but must be 1 or more");
-  level = static_cast<FeatureLevel>(std::min<std::int64_t>(*value, newest_feature_level));
-  // No cluster runs at level 2.
-  if (level == 2) level = first_feature_level;
-}
-
 void read_job_limits(probe::TomlTable& table, Configuration& configuration) {
   const auto take = [&](const std::string& key, const auto& parsed, auto& setting) {
     if (parsed.ok())
@@ -239,7 +226,10 @@ Result<Configuration> read_configuration(const std::filesystem::path& path) {
   read_hours(table, configuration.lending);
   read_labels(table, configuration.lending);
   read_meeting(table, configuration.meeting);
-  read_max_feature_level(table, configuration.max_feature_level);
+  if (std::ranges::contains(table.keys(), "max_feature_level"))
+    table.refuse("max_feature_level", Code::invalid,
+                 "'max_feature_level' no longer exists. Remove this line. An upgrade cannot be "
+                 "undone, so back up the state directory first, and restore it to go back");
   if (Status status = table.finish(); !status.ok()) return status.error();
   return configuration;
 }

@@ -102,8 +102,8 @@ Result<Folders> user_folders() {
                    "cannot determine the home directory. Set HOME, or both XDG_STATE_HOME and "
                    "XDG_CONFIG_HOME"};
     }
-    // `sudo -u gpl gpl ...` must find the directories that the system unit uses. With 0.1.0
-    // it used the usual ones, so a cluster that was started that way stays there.
+    // `sudo -u gpl gpl ...` must find the directories that the system unit uses. A cluster
+    // whose key is in that user's usual directories stays there.
     const bool is_system =
         home == system_home && ::access(key_file_path(home + "/.config/gpl").c_str(), F_OK) != 0;
     if (configuration.empty()) configuration = is_system ? "/etc" : home + "/.config";

@@ -74,7 +74,7 @@ bool GitFollower::read_heads(const artifact::Selection& selection) {
 }
 
 Result<artifact::Selection> GitFollower::add_git_copies(artifact::Selection selection) const {
-  artifact::GitCopy git(spec_.folder, true);
+  artifact::GitCopy git(spec_.folder);
   const auto head = git.add_to(selection, record_.state_directory() + "/git");
   if (!head.ok()) return head.error();
   if (head.value().commit.empty()) return Error{Code::io, "'git status' fails on this machine"};

@@ -48,7 +48,7 @@ Result<artifact::Selection> select_project(const JobDescription& job, const Sync
   const auto needed_by_git = [&] {
     std::vector<std::string> paths;
     if (std::ranges::count(spec.env, "GPL_GIT_COMMIT", &EnvironmentVariable::name) > 0)
-      paths = artifact::GitCopy(spec.folder, true).changed_paths();
+      paths = artifact::GitCopy(spec.folder).changed_paths();
     for (const auto& [path, file] : record.files)
       if (is_above(path))
         paths.push_back(placed_path(spec.folder.substr(top.size() + 1), path).value_or(""));

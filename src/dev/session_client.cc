@@ -123,8 +123,8 @@ Result<SessionLogin> await_session(client::Session& peer, JobId id, const std::s
     const Duration elapsed = loop.now() - started;
     if (!client::is_waiting(job.value())) {
       std::string problem = job.value().why;
-      if (status_of(job.value()).state == JobState::running &&
-          status_of(job.value()).reason != JobReason::lost_contact) {
+      if (job.value().status.state == JobState::running &&
+          job.value().status.reason != JobReason::lost_contact) {
         Result<SessionLogin> login = admit_key(peer, job.value(), public_key, is_interrupted);
         if (login.ok() || login.error().code != Code::busy) return login;
         problem = login.error().message;

@@ -53,7 +53,7 @@ void inherit_job(JobDescription& job, const client::ChosenJob& origin) {
   if (!job.checkpoint) return;
   job.checkpoint->rerun_of = origin.job.id;
   job.checkpoint->generation = Generation::latest;
-  job.checkpoint->resumes = status_of(origin.job).checkpoint == CheckpointState::saved;
+  job.checkpoint->resumes = origin.job.status.checkpoint == CheckpointState::saved;
 }
 
 Requirement merge_requirements(Requirement old, const Requirement& given,

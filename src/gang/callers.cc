@@ -10,7 +10,6 @@
 #include "gpl/core/text.h"
 #include "gpl/gang/child.h"
 #include "gpl/gang/remote_input.h"
-#include "gpl/gang/report_line.h"
 #include "gpl/gang/roles.h"
 #include "gpl/net/dialer.h"
 #include "gpl/posix/file.h"
@@ -93,9 +92,6 @@ Result<int> be_rsh(const std::string& host, const std::string& command) {
   call.say(Run{host, command, posix::command_here({}).working_folder});
   call.loop().run();
   if (!input.status().ok()) return input.status().error();
-  if (sends_input && !input.has_started() && status.ok())
-    report_line("srun: warning: a task on node " + host +
-                " got no standard input, which needs gpl 0.3.0 there. Use --input=FILE");
   return status;
 }
 

@@ -1,24 +1,17 @@
 #include "gpl/helper/root_helper.h"
 
-#include <fcntl.h>
 #include <poll.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <array>
-#include <cerrno>
 #include <csignal>
-#include <cstring>
 #include <utility>
 
 #include "gpl/config/system_worker.h"
 #include "gpl/posix/descendants.h"
-#include "gpl/posix/error.h"
 #include "gpl/posix/job_cgroup.h"
-#include "gpl/posix/packet_socket.h"
 #include "gpl/posix/peer_credentials.h"
 #include "gpl/posix/privileges.h"
 #include "gpl/posix/signals.h"
@@ -56,26 +49,6 @@ bool reap_children() {
   return pid == 0;
 }
 
-[[noreturn]] void listen_for_worker(int listener, const std::string& program) {
-  constexpr int poll_ms = 1000;
-  constexpr int max_idle_polls = 60;
-  posix::set_process_title("gpl-listener");
-  for (int idle_polls = 0; idle_polls < max_idle_polls; ++idle_polls) {
-    pollfd waiting{listener, POLLIN, 0};
-    if (::poll(&waiting, 1, poll_ms) > 0) {
-      const posix::Fd connection(::accept(listener, nullptr, nullptr));
-      if (connection.valid() && ::fork() == 0) {
-        ::dup2(connection.get(), STDIN_FILENO);
-        posix::close_descriptors_but({});
-        ::execl(program.c_str(), program.c_str(), "__helper", nullptr);
-        ::_exit(127);
-      }
-    }
-    if (reap_children()) idle_polls = 0;
-  }
-  ::_exit(0);
-}
-
 }  // namespace
 
 Status serve_connection(posix::Fd connection, ServeAsJob serve) {
@@ -103,36 +76,6 @@ Status serve_connection(posix::Fd connection, ServeAsJob serve) {
     }
   }
   return success();
-}
-
-Status fork_listener() {
-  const posix::Fd listener = posix::make_packet_socket();
-  sockaddr_un address = {};
-  address.sun_family = AF_UNIX;
-  std::strncpy(address.sun_path, fallback_socket_path, sizeof address.sun_path - 1);
-  const std::string program = posix::installed_program();
-  const pid_t child = ::fork();
-  if (child == 0) {
-    // The socket is created first, so that it is the worker's. Neither call follows a link.
-    ::umask(0077);
-    ::unlink(fallback_socket_path);
-    if (::bind(listener.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 ||
-        ::listen(listener.get(), SOMAXCONN) != 0 || !posix::become_root())
-      ::_exit(errno);
-    ::umask(0022);
-    ::setsid();
-    posix::close_descriptors_but({listener.get()});
-    const int null = ::open("/dev/null", O_RDWR | O_CLOEXEC);
-    for (const int stream : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) ::dup2(null, stream);
-    if (::chdir("/") == 0 && ::fork() == 0) listen_for_worker(listener.get(), program);
-    ::_exit(0);
-  }
-  int status = 0;
-  if (child < 0 || ::waitpid(child, &status, 0) < 0)
-    return posix::io_error("cannot start the root helper");
-  if (status == 0) return success();
-  return posix::io_error("cannot listen on " + std::string(fallback_socket_path),
-                         WEXITSTATUS(status));
 }
 
 }  // namespace gpl::helper

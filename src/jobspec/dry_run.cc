@@ -270,8 +270,7 @@ Result<std::string> dry_run_text(client::Session* session, std::span<const cli::
     return travel_text(made.value().job(), made.value().selection(), made.value().python_entries(),
                        origins, skipped, tasks.value(), as_json);
   }
-  if (Status chosen = client::choose_layout(request, nullptr, voice); !chosen.ok())
-    return chosen.error();
+  if (Status chosen = client::choose_layout(request); !chosen.ok()) return chosen.error();
   Result<artifact::Selection> selection = client::select_for_job(request, voice);
   if (!selection.ok()) return selection.error();
   for (const client::DataWish& wish : request.data)

@@ -47,8 +47,6 @@ Status find_launcher(const std::string& program, Gang& gang) {
   Result<Launcher> own = read_launcher(path);
   if (!own.ok() && own.error().code != Code::not_found) return own.error();
   if (own.ok()) gang.own = std::move(own).value();
-  gang.has_newer_launcher =
-      !gang.own && (gang.launcher == "accelerate" || gang.launcher == "deepspeed");
   const std::vector<std::string> names = gang::launcher_names();
   if (gang.own || gang.launcher.empty() || std::count(names.begin(), names.end(), name) > 0)
     return success();

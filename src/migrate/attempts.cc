@@ -95,11 +95,17 @@ Status for_each_attempt(
 
 }  // namespace
 
-Result<UnfinishedAttempts> find_unfinished_attempts(const std::string& state_directory) {
+Result<std::vector<std::string>> read_journal(const std::string& state_directory) {
   const auto journal = read_if_present(state_directory + journal_path);
   if (!journal.ok()) return journal.error();
+  return decode_journal(journal.value().value_or(""));
+}
+
+Result<UnfinishedAttempts> find_unfinished_attempts(const std::string& state_directory) {
+  const Result<std::vector<std::string>> journal = read_journal(state_directory);
+  if (!journal.ok()) return journal.error();
   std::set<PlacingName> finished;
-  for (const std::string& record : decode_journal(journal.value().value_or(""))) {
+  for (const std::string& record : journal.value()) {
     if (record.front() != 'E') continue;
     const Result<EndedAttempt> ended = decode_old_ended_attempt(record.substr(record_prefix_bytes));
     if (ended.ok()) finished.insert(ended.value().fence.placing());

@@ -11,6 +11,9 @@
 /// not copied or rewritten.
 namespace gpl::migrate {
 
+/// The payloads in STATE/attempts/exits, of any format, that have at least a kind and two numbers.
+Result<std::vector<std::string>> read_journal(const std::string& state_directory);
+
 /// The attempts that the keeper's journal has no outcome for.
 struct UnfinishedAttempts {
   std::vector<JobId> started;  ///< The jobs of those that have an order and may be running.

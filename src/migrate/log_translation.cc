@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "gpl/core/cluster_state.h"
+#include "gpl/migrate/replay_rules.h"
 #include "gpl/store/disk.h"
 #include "gpl/store/snapshot_file.h"
 #include "gpl/store/wal.h"
@@ -48,7 +49,7 @@ class Replay {
       job->description = std::make_shared<const JobDescription>(std::move(row));
       job->is_abridged = true;
     }
-    Result<ClusterState> restored = ClusterState::restore(std::move(parts));
+    Result<ClusterState> restored = ClusterState::restore(std::move(parts), rules_of_level);
     if (!restored.ok()) return std::move(restored).error();
     state_ = std::move(restored).value();
     return success();
@@ -116,7 +117,7 @@ class Replay {
     return {std::move(jobs), prune.at};
   }
 
-  ClusterState state_;
+  ClusterState state_{rules_of_level};
   std::set<std::pair<Instant, JobId>> ended_;
   std::set<JobId> dependents_;                 // Live jobs that have dependencies.
   std::map<JobId, std::string> descriptions_;  // Encoded, for the jobs that the state abridges.

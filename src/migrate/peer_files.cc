@@ -21,6 +21,7 @@
 #include "gpl/posix/file_system.h"
 #include "migrate/attempts.h"
 #include "migrate/chunks.h"
+#include "migrate/journaled_output.h"
 #include "migrate/log_translation.h"
 #include "migrate/old_log.h"
 #include "migrate/old_processes.h"
@@ -114,17 +115,7 @@ Status install_all(const std::string& state) {
   return done;
 }
 
-}  // namespace
-
-std::string upgrade_advice(const std::string& state_directory) {
-  const Result<bool> is_old = is_old_log(state_directory + log_path);
-  if (!is_old.ok() || !is_old.value()) return "";
-  return "the worker runs a gpl of format 1, which cannot be upgraded one machine at a time. Let "
-         "the running jobs end, run 'gpl worker stop' on every machine, and then start the "
-         "workers again. This migrates their state, which cannot be undone";
-}
-
-Status migrate_peer(const std::string& state_directory, const Report& report) {
+Status migrate_format_1(const std::string& state_directory, const Report& report) {
   Result<Progress> progress = find_progress(state_directory);
   if (!progress.ok()) return progress.error();
   if (progress.value() == Progress::nothing_to_do) return success();
@@ -148,6 +139,29 @@ Status migrate_peer(const std::string& state_directory, const Report& report) {
   return Error{installed.error().code,
                "cannot finish migrating " + state_directory +
                    " from format 1: " + installed.error().message +
+                   ". Nothing is lost: correct this and start the worker again"};
+}
+
+}  // namespace
+
+std::string upgrade_advice(const std::string& state_directory) {
+  const Result<bool> is_old = is_old_log(state_directory + log_path);
+  if (!is_old.ok() || !is_old.value()) return "";
+  return "the worker runs a gpl of format 1, which cannot be upgraded one machine at a time. Let "
+         "the running jobs end, run 'gpl worker stop' on every machine, and then start the "
+         "workers again. This migrates their state, which cannot be undone";
+}
+
+Status migrate_peer(const std::string& state_directory, const Report& report) {
+  if (Status migrated = migrate_format_1(state_directory, report); !migrated.ok()) return migrated;
+  if (const Status ended = end_uncontrollable_keeper(state_directory, report); !ended.ok())
+    return Error{ended.error().code,
+                 "cannot upgrade " + state_directory + ": " + ended.error().message};
+  const Status restored = restore_journaled_output(state_directory);
+  if (restored.ok()) return success();
+  return Error{restored.error().code,
+               "cannot restore the job output that gpl 0.3.0 left in the keeper's journal: " +
+                   restored.error().message +
                    ". Nothing is lost: correct this and start the worker again"};
 }
 

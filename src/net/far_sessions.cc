@@ -11,7 +11,6 @@
 #include "gpl/wire/codec.h"
 #include "gpl/wire/course.h"
 #include "gpl/wire/frame.h"
-#include "gpl/wire/hello.h"
 
 namespace gpl::net {
 namespace {
@@ -25,7 +24,6 @@ struct FarSessions::State : std::enable_shared_from_this<FarSessions::State> {
   struct Far {
     std::optional<net::Connection> connection;
     bool greeted = false;
-    FeatureLevel level = first_feature_level;  ///< agreed in the hellos
     std::vector<wire::ClientMessage> waiting;  ///< until it is greeted
     std::size_t open = 0;                      ///< questions
     posix::Timer timer;                        ///< for its hello, then while it is idle
@@ -76,7 +74,7 @@ void FarSessions::State::dial(PeerId peer, Far& far) {
   connect(peer, std::move(told), far.ticket.guard([this, peer, &far](Result<net::Connection> made) {
     if (!made.ok()) return lose(peer, made.error().message);
     far.connection.emplace(std::move(made).value());
-    far.connection->send(wire::encode(wire::ClientMessage{0, wire::own_hello()}));
+    far.connection->send(wire::encode(wire::ClientMessage{0, wire::Hello{}}));
     far.timer = loop.after(hello_limit, [this, peer] { lose(peer, "the peer is not responding"); });
   }));
 }
@@ -84,16 +82,11 @@ void FarSessions::State::dial(PeerId peer, Far& far) {
 /// A request that cannot be sent fails from the loop, never from within.
 void FarSessions::State::send(Far& far, wire::ClientMessage message) {
   if (!far.greeted) return far.waiting.push_back(std::move(message));
-  Result<ByteChain> payload = wire::encode_request<ByteChain>(message, far.level);
-  if (payload.ok() && payload.value().size() <= wire::frame_limit_bytes)
-    return far.connection->send(std::move(payload).value());
-  const Error why =
-      payload.ok()
-          ? Error{Code::too_large, "request too large: " + std::to_string(payload.value().size()) +
+  ByteChain payload = wire::encode_chain(message);
+  if (payload.size() <= wire::frame_limit_bytes) return far.connection->send(std::move(payload));
+  const Error why{Code::too_large, "request too large: " + std::to_string(payload.size()) +
                                        " bytes, but the limit is " +
-                                       std::to_string(wire::frame_limit_bytes)}
-          : Error{Code::unsupported,
-                  "gpl must be upgraded on that peer for this request: " + payload.error().message};
+                                       std::to_string(wire::frame_limit_bytes)};
   loop.post(far.ticket.guard([this, number = message.question, why] { refuse(number, why); }));
 }
 
@@ -120,15 +113,13 @@ std::string FarSessions::State::greet(Far& far, const wire::Answer& answer) {
   if (const auto* refused = std::get_if<wire::Refused>(&answer)) return refused->message;
   const auto* hello = std::get_if<wire::Hello>(&answer);
   if (hello == nullptr) return "protocol error: the peer sent no hello message";
-  const std::optional<FeatureLevel> level = wire::common_level(*hello);
-  if (!level)
+  if (!hello->is_compatible())
     return "the peer runs gpl " + hello->version +
            ", which is incompatible with gpl " GPL_VERSION
            ". Install the same version on both machines";
   far.timer.cancel();
   far.connection->set_frame_limit(wire::frame_limit_bytes);
   far.greeted = true;
-  far.level = *level;
   for (wire::ClientMessage& message : std::exchange(far.waiting, {})) send(far, std::move(message));
   return "";
 }

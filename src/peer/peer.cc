@@ -13,7 +13,6 @@
 #include "gpl/attempt/cache_eviction.h"
 #include "gpl/config/folders.h"
 #include "gpl/core/slot_return.h"
-#include "gpl/core/upgrade.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/file_system.h"
@@ -173,9 +172,7 @@ Status Peer::State::build() {
 
   ClusterEvents& events = cluster->events();
   events.command_applied.subscribe(ticket, [this](const Command& command, const Applied&) {
-    if (std::holds_alternative<command::PeerUp>(command) ||
-        std::holds_alternative<command::SetFeatureLevel>(command))
-      tell_ready();
+    if (std::holds_alternative<command::PeerUp>(command)) tell_ready();
   });
   events.state_restored.subscribe(ticket, [this](const ClusterState&) { tell_ready(); });
   return success();
@@ -210,20 +207,20 @@ void Peer::State::tell_ready() {
   if (is_ready || !cluster->replicated().is_ready() || !execution->lender().offered() ||
       state == nullptr)
     return;
-  // A job that is submitted before the level rises has no umask, second copies or inputs.
-  const bool awaits_level = (begin != Begin::resumed || state->peers().size() == 1) &&
-                            state->feature_level() < supported_level(*state);
   const bool has_keeper = storage->attempts().complete();
-  if (awaits_level || !has_keeper ||
-      !execution->assignments().tell_worker().is_offer_recorded(*state)) {
+  if (!has_keeper || !execution->assignments().tell_worker().is_offer_recorded(*state)) {
     if (!has_keeper) keeper_poll = local.loop.after(milliseconds(2), [this] { tell_ready(); });
     if (without_leader.pending()) return;
     without_leader = local.loop.after(serves_without_leader_after, [this] {
       if (is_ready) return;
-      local.note(storage->attempts().complete()
-                     ? "this peer is not registered with the cluster yet: a majority of the "
-                       "voters is unreachable"
-                     : "this peer cannot start jobs yet: its keeper has not responded");
+      if (!storage->attempts().complete())
+        local.note("this peer cannot start jobs yet: its keeper has not responded");
+      else if (!cluster->mesh().incompatible_peers().empty())
+        local.note("this peer starts no jobs until a majority of the voters runs its version");
+      else
+        local.note(
+            "this peer is not registered with the cluster yet: a majority of the voters is "
+            "unreachable");
       become_ready();
     });
     return;
@@ -234,7 +231,7 @@ void Peer::State::tell_ready() {
 bool Peer::State::is_settling() const {
   const ClusterState* state = cluster->replicated().state();
   if (is_ready || begin == Begin::resumed || state == nullptr) return false;
-  return begin == Begin::founded || state->feature_level() < newest_feature_level;
+  return begin == Begin::founded || state->peers().empty();
 }
 
 void Peer::State::become_ready() {
@@ -329,6 +326,7 @@ Result<std::unique_ptr<Peer>> Peer::open(posix::Loop& loop, PeerOptions options)
                                                 : Begin::founded;
   if (Status own = check_not_copied(folder, begin != Begin::resumed); !own.ok())
     return std::move(own).error();
+  lock_out_earlier_releases(folder);
   if (begin != Begin::resumed) {
     // The new cluster would take the attempts of the previous one for its own.
     if (posix::exists_at(AT_FDCWD, folder + "/left").value_or(false))

@@ -23,8 +23,7 @@ Shutdown::Shutdown(const LocalPeer& local, Cluster& cluster, Storage& storage, E
 
 void Shutdown::step() {
   // The request is repeated, because the keeper may be replaced.
-  if (execution_.keeper().level() >= wire::to_keeper::ShutDown::added_in)
-    execution_.keeper().send(wire::to_keeper::ShutDown{});
+  execution_.keeper().send(wire::to_keeper::ShutDown{});
   if (is_finished()) return finished_();
   next_step_ = local_.loop.after(milliseconds(100), [this] { step(); });
 }
@@ -35,8 +34,6 @@ bool Shutdown::is_finished() {
   const Moment now = local_.loop.now();
   const LocalAttempts& attempts = storage_.attempts();
   if (!attempts.complete()) return now >= running_at_ + keeper_timeout;
-  // A keeper of an earlier release stops its attempts only on its own SIGTERM.
-  if (execution_.keeper().level() < wire::to_keeper::ShutDown::added_in) return true;
   const auto runs = [&](const Fence& fence) {
     return attempts.find(fence)->started_at.has_value();
   };

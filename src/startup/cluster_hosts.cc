@@ -5,7 +5,6 @@
 
 #include "gpl/client/cluster.h"
 #include "gpl/client/status_table.h"
-#include "gpl/client/submission.h"
 #include "gpl/config/system_worker.h"
 
 namespace gpl::startup {
@@ -18,7 +17,7 @@ Result<wire::ClusterStatus> await_leader(client::Session& session, const SetupHo
     voice.say("waiting for a leader" + (advice.empty() ? "" : ". " + advice));
   });
   while (deadline.pending()) {
-    Result<wire::ClusterStatus> status = client::settled_cluster(session);
+    Result<wire::ClusterStatus> status = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
     if (!status.ok() || (!status.value().leader.empty() && !status.value().peers.empty()))
       return status;
     advice = client::lost_leader_advice(status.value());
@@ -58,8 +57,7 @@ Status start_stopped_peers(const std::vector<SetupHost>& hosts, bool is_for_remo
     const RemoteInstallation& remote = host.remote;
     if (host.own_peer == PeerId{} || remote.run("ssh-relay").ok()) continue;
     voice.say("starting the worker on " + remote.host_name);
-    const Result<std::string> resumed =
-        remote.supports_links() ? remote.run("__service resume") : std::string();
+    const Result<std::string> resumed = remote.run("__service resume");
     // A coordinator offers nothing, so it cannot exceed the last options.
     if (!resumed.ok() && !(is_for_removal && remote.run("coordinator --detach").ok()))
       return Error{resumed.error().code,

@@ -35,7 +35,7 @@ struct HostsCluster {
   wire::ClusterStatus status;                ///< from the session if there is one; it has a leader
   std::unique_ptr<client::Session> session;  ///< null if no host accepts jobs
   std::string url;                           ///< of the session
-  Roster roster;                             ///< empty for gpl 0.1.0
+  Roster roster;
 };
 
 /// Checks that the hosts' peers are in one cluster, and sets `accepts_jobs`. Requires a peer.

@@ -44,8 +44,7 @@ bool has_ssh_route(const SetupHost& from, const SetupHost& to) {
 }
 
 bool can_be_linked(const SetupHost& source, const SetupHost& target) {
-  return target.own_peer != PeerId{} && target.own_peer != source.own_peer &&
-         target.remote.supports_links();
+  return target.own_peer != PeerId{} && target.own_peer != source.own_peer;
 }
 
 /// Needs no leader. Returns "" if the peer does not respond.
@@ -106,7 +105,6 @@ bool add_missing_routes(SetupHost& source, const std::vector<SetupHost>& hosts,
 }  // namespace
 
 Result<HostLinks> read_links(const RemoteInstallation& remote) {
-  if (!remote.supports_links()) return HostLinks();
   const Result<std::string> table = remote.run("__service links show");
   return table.ok() ? Result(HostLinks::parse(table.value())) : table.error();
 }
@@ -122,9 +120,6 @@ Status store_public_addresses(std::vector<SetupHost>& hosts,
     for (const PublicAddress& each : addresses)
       if (each.host == host.remote.host.address()) host.links.public_address = each.address;
     if (host.links.public_address == before) continue;
-    if (!host.remote.supports_links())
-      return Error{Code::unsupported, "--address needs gpl 0.4.0 on " + host.remote.host_name +
-                                          ". Run 'gpl init --upgrade' first"};
     if (Status applied = apply_links(host, voice); !applied.ok()) return applied;
   }
   return success();

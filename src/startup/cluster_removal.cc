@@ -12,9 +12,6 @@
 namespace gpl::startup {
 namespace {
 
-/// Releases up to 0.3.0 delete results that nobody has downloaded, and cannot remove themselves.
-bool can_be_removed(std::string_view version) { return !is_older_version(version, "0.4.0"); }
-
 /// Whether any machine has a peer's state in the account's home directory.
 Result<bool> home_has_peer(const client::SshHost& host) {
   const Result<std::string> found = host.run(
@@ -25,11 +22,6 @@ Result<bool> home_has_peer(const client::SshHost& host) {
 
 Error refusal_to_remove(const std::string& reason) {
   return {Code::busy, "nothing was removed, because " + reason};
-}
-
-Error too_old_to_remove(const SetupHost& host) {
-  return refusal_to_remove("the gpl on " + host.remote.host_name +
-                           " is too old for that. Run 'gpl init --upgrade' first");
 }
 
 bool runs_job_on(const wire::ClusterStatus& status, const std::string& peer) {
@@ -83,8 +75,8 @@ class ClusterRemoval {
     if (!host.ok()) return host.error();
     if (host.value().own_peer == PeerId{})  // A system worker stays.
       without_peer_.push_back(ssh.value());
-    else if (!can_be_removed(remote.value().version))
-      return too_old_to_remove(host.value());
+    else if (!remote.value().has_our_protocol())
+      return refusal_to_remove(remote.value().version_error().message);
     else
       hosts_.push_back(std::move(host).value());
     return success();
@@ -114,8 +106,6 @@ class ClusterRemoval {
       const auto host = std::ranges::find(hosts_, peer.id, &SetupHost::own_peer);
       if (host == hosts_.end())
         keeps_trusted_peer |= !*peer.is_ephemeral && !roster.is_worker(peer.id);
-      else if (!can_be_removed(*peer.version))
-        return too_old_to_remove(*host);
       else if (!force_ && runs_job_on(status, peer.view.name))
         return refusal_to_remove(
             "jobs are running on " + printable(peer.view.name) +
@@ -162,11 +152,8 @@ class ClusterRemoval {
     removed_.push_back(host.address());
     if (remote.program.empty())
       voice_.say(remote.host_name + " has no gpl");
-    else if (can_be_removed(remote.version))
-      remove_files(remote);
     else
-      report_incomplete(remote.host_name, remote.host_name + ": " + remote.program +
-                                              " is too old to remove itself. Delete it by hand");
+      remove_files(remote);
   }
 
   bool is_configured(const client::SshAddress& address) const {

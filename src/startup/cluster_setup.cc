@@ -43,6 +43,10 @@ class ClusterSetup {
       : folders_(folders), options_(options), voice_(voice) {}
 
   Status run(const std::vector<client::SshAddress>& addresses) {
+    if (options_.upgrades)
+      if (Status done = upgrade_hosts(addresses, options_.addition.binaries, folders_, voice_);
+          !done.ok())
+        return done;
     if (Status prepared = prepare_hosts(addresses); !prepared.ok()) return prepared;
     if (Status updated = store_public_addresses(hosts_, options_.public_addresses, voice_);
         !updated.ok())
@@ -56,11 +60,6 @@ class ClusterSetup {
     if (Status connected = connect(); !connected.ok()) return connected;
     for (SetupHost& host : hosts_)
       if (Status pruned = prune_links(host, cluster_.status, voice_); !pruned.ok()) return pruned;
-    if (options_.upgrades)
-      if (Status done =
-              upgrade_hosts(hosts_, cluster_.status, options_.addition.binaries, folders_, voice_);
-          !done.ok())
-        return done;
     add_new_hosts();
     if (Status shown = show_cluster(); !shown.ok()) return shown;
     if (grows || options_.always_runs_job) {
@@ -94,8 +93,7 @@ class ClusterSetup {
   Status prepare(const client::SshAddress& address) {
     const Result<client::SshHost> ssh = client::SshHost::configure(address, folders_.state);
     if (!ssh.ok()) return ssh.error();
-    const auto remote =
-        ensure_installed(ssh.value(), first_feature_level, options_.addition.binaries, voice_);
+    const auto remote = ensure_installed(ssh.value(), options_.addition.binaries, voice_);
     Result<SetupHost> host = remote.ok() ? inspect_host(remote.value()) : remote.error();
     if (!host.ok()) return host.error();
     if (host.value().lacks_system_access)
@@ -108,10 +106,6 @@ class ClusterSetup {
 
   Status create_cluster() {
     SetupHost& first = hosts_.front();
-    // An older gpl that cannot be replaced still works, and is reported later.
-    first.remote = ensure_installed(first.remote.host, newest_feature_level,
-                                    options_.addition.binaries, voice_)
-                       .value_or(first.remote);
     voice_.say("creating a cluster on " + first.remote.host_name);
     if (Status started = start_peer(first.remote, voice_); !started.ok()) return started;
     first.own_peer = inspect_host(first.remote).value_or(first).own_peer;
@@ -134,8 +128,7 @@ class ClusterSetup {
   void add_new_hosts() {
     for (SetupHost& host : hosts_) {
       if (host.has_peer) continue;
-      Status added = options_.upgrades ? upgrade_program(host.remote) : success();
-      if (added.ok()) added = add_host(host);
+      const Status added = add_host(host);
       host.has_peer = added.ok();
       host.accepts_jobs = added.ok() && options_.addition.role == MemberRole::admin;
       if (added.ok()) continue;
@@ -146,8 +139,7 @@ class ClusterSetup {
 
   Status add_host(SetupHost& host) {
     // The host may also reach the others without links, so their failure decides nothing yet.
-    if (uses_links(hosts_) && host.remote.supports_links())
-      (void)link_host(host, hosts_, false, voice_);
+    if (uses_links(hosts_)) (void)link_host(host, hosts_, false, voice_);
     AdditionOptions addition = options_.addition;
     addition.link = [&] { return link_host(host, hosts_, true, voice_); };
     Status added = add_peer(*cluster_.session, host.remote.host.address(), addition, voice_);
@@ -155,12 +147,6 @@ class ClusterSetup {
     if (now.ok()) host.own_peer = now.value().own_peer;
     if (now.ok()) settle_links(host, hosts_);
     return added;
-  }
-
-  Status upgrade_program(RemoteInstallation& remote) const {
-    // Where that is impossible, add_peer may still install a second one.
-    const auto binary = find_replacement(remote, options_.addition.binaries).value_or(std::nullopt);
-    return binary ? replace_program(remote, *binary, voice_) : success();
   }
 
   Status show_cluster() {
@@ -226,6 +212,11 @@ class ClusterSetup {
   }
 
   Status conclude() const {
+    if (const auto others = peers_without_host(cluster_.status, hosts_);
+        options_.upgrades && !others.empty())
+      voice_.complain("not upgrading " + short_list(others, "see 'gpl peers'") +
+                      ": this command reaches no worker of your account there. If you have one, "
+                      "name that host too");
     const std::string older = format_older_peers(cluster_.status);
     if (!older.empty() && !options_.upgrades)
       voice_.complain("warning: " + older +

@@ -11,9 +11,9 @@ namespace gpl::startup {
 /// that are older than this gpl, or "".
 std::string format_older_peers(const wire::ClusterStatus& status);
 
-/// Upgrades the account's peers one at a time, and waits for each to rejoin. A host whose gpl
-/// cannot be replaced from here is reported and skipped. Any other failure ends the upgrade.
-Status upgrade_hosts(std::vector<SetupHost>& hosts, const wire::ClusterStatus& status,
+/// Checks every host, then installs gpl on all, and then restarts the account's running peers
+/// together. If a check fails, nothing has changed. It can be repeated after any interruption.
+Status upgrade_hosts(const std::vector<client::SshAddress>& addresses,
                      const std::vector<std::string>& binaries, const config::Folders& folders,
                      const client::Voice& voice);
 

@@ -73,7 +73,7 @@ Result<net::PeerAddress> read_listening_address(const std::string& state_directo
   const Result<std::string> text =
       posix::read_file_at(AT_FDCWD, state_directory + "/peer/address", 1024);
   if (text.ok()) return net::parse_peer_address(text.value());
-  return Error{Code::not_found, "no worker of gpl 0.4.0 or newer runs on " + probe::host_name()};
+  return Error{Code::not_found, "no worker runs on " + probe::host_name()};
 }
 
 }  // namespace gpl::startup

@@ -4,7 +4,7 @@
 
 #include "gpl/cli/session.h"
 #include "gpl/startup/invitation.h"
-#include "gpl/wire/status_fields.h"
+#include "gpl/wire/client_message.h"
 #include "startup/remote_install.h"
 
 namespace gpl::startup {
@@ -88,19 +88,17 @@ struct PeerAddition {
         session, {"", to_member_name(remote.host_name), role, addition_ticket_validity, {}}, voice);
     if (!ticket.ok()) return ticket.error();
     const std::string input = ticket.value().text() + "\n";
-    if (remote.supports_links()) {
-      const Result<std::string> tried = remote.run("__service links join", input);
-      if (!tried.ok()) return tried.error();
-      TextCursor failure(tried.value());
-      if (!failure.take("unreachable ")) return success();
-      if (const Status linked = link ? link()
-                                     : Error{Code::not_found,
-                                             "to link it through ssh, name it to 'gpl init --role "
-                                             "worker' together with a host of the cluster"};
-          !linked.ok())
-        return Error{Code::not_found, remote.attributed(std::string(failure.rest())) + "\n" +
-                                          linked.error().message};
-    }
+    const Result<std::string> tried = remote.run("__service links join", input);
+    if (!tried.ok()) return tried.error();
+    TextCursor failure(tried.value());
+    if (!failure.take("unreachable ")) return success();
+    if (const Status linked = link ? link()
+                                   : Error{Code::not_found,
+                                           "to link it through ssh, name it to 'gpl init --role "
+                                           "worker' together with a host of the cluster"};
+        !linked.ok())
+      return Error{Code::not_found,
+                   remote.attributed(std::string(failure.rest())) + "\n" + linked.error().message};
     const Result<std::string> output = remote.run("join --quiet", input);
     return output.ok() ? success() : Status(output.error());
   }
@@ -129,18 +127,11 @@ struct PeerAddition {
 
 Status add_peer(client::Session& session, const client::SshAddress& address,
                 const AdditionOptions& options, const client::Voice& voice) {
-  if (session.level() < wire::InviteMember::added_in)
-    return Error{Code::unsupported, "the peer runs gpl " + session.peer_version() +
-                                        ", which cannot issue tickets. Upgrade gpl there and run "
-                                        "'gpl worker restart'"};
   const Result<config::Folders> folders = cli::own_folders();
   if (!folders.ok()) return folders.error();
   const Result<client::SshHost> host = client::SshHost::configure(address, folders.value().state);
   if (!host.ok()) return host.error();
-  const auto cluster = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
-  if (!cluster.ok()) return cluster.error();
-  const Result<RemoteInstallation> remote =
-      ensure_installed(host.value(), *cluster.value().feature_level, options.binaries, voice);
+  const Result<RemoteInstallation> remote = ensure_installed(host.value(), options.binaries, voice);
   if (!remote.ok()) return remote.error();
   return PeerAddition{session,      remote.value(),     voice,
                       options.role, options.as_service, options.link}

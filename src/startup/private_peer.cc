@@ -8,6 +8,7 @@
 #include <cstdlib>
 
 #include <csignal>
+#include "gpl/attempt/keeper_files.h"
 #include "gpl/cli/output.h"
 #include "gpl/cli/session.h"
 #include "gpl/client/private_queue.h"
@@ -114,15 +115,21 @@ Result<Service> make_private_service(const std::string& state, const std::string
   return made;
 }
 
+Status await_keepers(const std::string& state) {
+  for (const std::uint32_t generation : attempt::list_generations(state))
+    if (const auto gone = await_lock(attempt::keeper_lock_path(state, generation)); !gone.ok())
+      return gone.error();
+  return success();
+}
+
 /// Requires that the peer has exited.
 Status move_queue(const std::string& state) {
   // The keeper ends its warm interpreters first.
-  if (const Result<posix::Fd> gone = await_lock(state + "/keeper.lock"); !gone.ok())
-    return gone.error();
+  if (Status gone = await_keepers(state); !gone.ok()) return gone;
   return peer::Peer::move_data(state, config::moved_queue_directory(state));
 }
 
-Result<int> start_under_lock(const config::Folders& folders, bool may_create, int early_crashes);
+Result<int> start_under_lock(const config::Folders& folders, QueueStart start, int early_crashes);
 
 /// Runs the peer in a child, and replaces it after a crash. No client may be left to do that, and
 /// queued jobs would wait. `early_crashes` counts the predecessors in a row that died young.
@@ -152,17 +159,17 @@ int supervise_private_peer(const config::Folders& folders, const Service& servic
                 (gives_up ? " again. The next command restarts it" : ". Restarting it"));
   if (gives_up) return exit_code;
   ::usleep(static_cast<useconds_t>(100'000 * early_crashes));
-  const Result<int> restarted = start_under_lock(folders, false, early_crashes);
+  const Result<int> restarted = start_under_lock(folders, QueueStart::resume, early_crashes);
   return restarted.ok() ? restarted.value() : cli::complain_of(restarted.error(), exit_no_service);
 }
 
-Result<int> start_under_lock(const config::Folders& folders, bool may_create, int early_crashes) {
+Result<int> start_under_lock(const config::Folders& folders, QueueStart start, int early_crashes) {
   const std::string& state = folders.state;
   if (Status usable = config::use_state_folder(state); !usable.ok()) return usable.error();
   Result<posix::Fd> lock = lock_private_queue(state);
   if (!lock.ok()) return lock.error();
   const std::optional<std::string> found = config::find_private_queue(state);
-  if (!found && (!may_create || config::has_cluster_peer(state))) return 0;
+  if (!found && (start != QueueStart::create || config::has_cluster_peer(state))) return 0;
   const std::string directory = found.value_or(state);
   if (!config::is_private_queue(directory))
     if (Status ready = found ? move_queue(state) : mark_as_private(state, auth::Key::draw());
@@ -173,6 +180,8 @@ Result<int> start_under_lock(const config::Folders& folders, bool may_create, in
     ::unlink(config::private_mark_path(state).c_str());
     return 0;
   }
+  if (start == QueueStart::replace)
+    if (Status stopped = stop_private_peer(directory); !stopped.ok()) return stopped.error();
   const Result<pid_t> running = settled_peer(directory);
   if (!running.ok()) return running.error();
   if (running.value() > 0) return 0;
@@ -212,8 +221,7 @@ Status end_private_queue(const config::Folders& folders) {
   if (Status idle = check_queue_is_idle(*session.value()); !idle.ok()) return idle;
   const std::string directory = config::find_private_queue(folders.state).value_or(folders.state);
   if (Status stopped = stop_private_peer(directory); !stopped.ok()) return stopped;
-  const Result<posix::Fd> gone = await_lock(directory + "/keeper.lock");
-  return gone.ok() ? success() : Status(gone.error());
+  return await_keepers(directory);
 }
 
 void restore_private_queue(const config::Folders& folders, const auth::Key& key) {
@@ -225,10 +233,10 @@ void restore_private_queue(const config::Folders& folders, const auth::Key& key)
   ::unlink(config::key_file_path(folders.configuration).c_str());
 }
 
-int start_private_peer(bool may_create) {
+int start_private_peer(QueueStart start) {
   const Result<config::Folders> folders = config::user_folders();
   const Result<int> exit_code =
-      folders.ok() ? start_under_lock(folders.value(), may_create, 0) : folders.error();
+      folders.ok() ? start_under_lock(folders.value(), start, 0) : folders.error();
   return exit_code.ok() ? exit_code.value() : cli::complain_of(exit_code.error(), exit_no_service);
 }
 

@@ -5,16 +5,21 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include "gpl/core/releases.h"
 #include "gpl/core/version.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/this_process.h"
+#include "startup/cluster_hosts.h"
 
 namespace gpl::startup {
 namespace {
 
 constexpr std::size_t max_binary_bytes = std::size_t{1} << 30U;
+
+/// Returns "0.5." for "0.5.1".
+std::string_view release_series(std::string_view version) {
+  return version.substr(0, version.find('.', version.find('.') + 1) + 1);
+}
 
 std::string own_platform() {
   utsname names{};
@@ -76,32 +81,8 @@ Result<std::string> replaceable_hash(const RemoteInstallation& remote) {
                          R"sh(elif [ "$p" -ef "$d/gpl" ]; then hash_of "$p"; fi)sh");
 }
 
-/// Copies the binary to ~/.local/bin/gpl, and updates `remote`. `first` is shell text that runs
-/// before the transfer, and `last` before the rename, with the copy's version in $v.
-Status upload_binary(RemoteInstallation& remote, const std::string& binary,
-                     const std::string& first, const std::string& last,
-                     const client::Voice& voice) {
-  voice.say("copying gpl (" + format_file_size(binary.size()) + ") to ~/.local/bin on " +
-            remote.host.address().host);
-  const Result<std::string> output = remote.host.run(
-      script_start + first + "expected=" + sha256_in_hex(binary) + R"sh(; r="$HOME/)sh" +
-          copy_records_directory +
-          R"sh("; record() { { mkdir -p "$r" && ln -f "$d/gpl" "$r/$1"; } 2> /dev/null || :; }; )sh"
-          R"sh(mkdir -p "$d"; t=$(mktemp "$d/.gpl.XXXXXX"); clean() { rm -f "$t"; }; )sh"
-          R"sh(trap clean EXIT; trap "exit 1" HUP PIPE TERM; cat > "$t"; )sh"
-          R"sh([ "$(hash_of "$t")" = $expected ] || )sh"
-          R"sh({ echo "the copy has the wrong hash"; exit 1; }; )sh"
-          R"sh(chmod 755 "$t"; v=$("$t" --version); )sh"
-          R"sh([ "${v%% *}" = gpl ] || { echo "the binary is not gpl"; exit 1; }; v=${v##* }; )sh" +
-          last + R"sh(mv "$t" "$d/gpl"; record copied; echo "$v $d/gpl")sh",
-      binary);
-  if (!output.ok())
-    return Error{Code::io,
-                 "cannot install gpl on " + remote.host_name + ": " + output.error().message};
-  const std::string_view line = split(output.value(), '\n').back();
-  remote.version = line.substr(0, line.find(' '));
-  remote.program = line.substr(line.find(' ') + 1);
-  return success();
+Error install_error(const RemoteInstallation& remote, const std::string& reason) {
+  return {Code::io, "cannot install gpl on " + remote.host_name + ": " + reason};
 }
 
 Result<std::string> read_binary(const std::string& path) {
@@ -135,10 +116,20 @@ Result<std::string> RemoteInstallation::run(const std::string& arguments,
   return output.ok() ? output : Error{Code::io, attributed(output.error().message)};
 }
 
-bool RemoteInstallation::supports_links() const { return !is_older_version(version, "0.4.0"); }
+bool RemoteInstallation::has_our_protocol() const {
+  return release_series(version) == release_series(GPL_VERSION);
+}
+
+Error RemoteInstallation::version_error() const {
+  return {Code::unsupported,
+          host_name + " has gpl " + version + ", but this is gpl " GPL_VERSION ". " +
+              (is_older_version(version, GPL_VERSION)
+                   ? "Run 'gpl init --upgrade' with all hosts of the cluster, and this one"
+                   : "Upgrade gpl on this machine")};
+}
 
 bool is_older_version(std::string_view version, std::string_view other) {
-  const Result<Version> one = Version::parse(version.empty() ? "0.1.0" : version);
+  const Result<Version> one = Version::parse(version);
   const Result<Version> another = Version::parse(other);
   return one.ok() && another.ok() && one.value() < another.value();
 }
@@ -156,52 +147,56 @@ Result<RemoteInstallation> find_installed(const client::SshHost& host) {
                            "", ""};
   for (std::size_t index = 2; index < lines.size(); ++index) {
     const std::string_view line = lines[index];  // VERSION PATH
-    const std::string_view version = line.substr(0, line.find(' '));
-    if (!found.program.empty() && !is_older_version(found.version, version)) continue;
-    found.version = version;
-    found.program = line.substr(line.find(' ') + 1);
+    RemoteInstallation other = found;
+    other.version = line.substr(0, line.find(' '));
+    other.program = line.substr(line.find(' ') + 1);
+    if (other.has_our_protocol() != found.has_our_protocol()
+            ? other.has_our_protocol()
+            : found.program.empty() || is_older_version(found.version, other.version))
+      found = std::move(other);
   }
   return found;
 }
 
-Result<RemoteInstallation> ensure_installed(const client::SshHost& host, FeatureLevel cluster_level,
+Result<RemoteInstallation> ensure_installed(const client::SshHost& host,
                                             const std::vector<std::string>& binaries,
                                             const client::Voice& voice) {
-  if (const auto checked = given_binary_for("", binaries); !checked.ok()) return checked.error();
+  if (const Status usable = check_binaries(binaries); !usable.ok()) return usable.error();
   Result<RemoteInstallation> found = find_installed(host);
   if (!found.ok()) return found;
-  RemoteInstallation& remote = found.value();
-  if (!remote.program.empty() &&
-      level_of_release(remote.version).value_or(cluster_level) >= cluster_level)
-    return found;
+  const RemoteInstallation& remote = found.value();
+  if (remote.has_our_protocol()) return found;
+  if (!remote.program.empty() && (inspect_host(remote).value_or({}).has_peer ||
+                                  !replaceable_hash(remote).value_or("").empty()))
+    return remote.version_error();
   const std::string given = given_binary_for(remote.platform, binaries).value_or("");
-  if (given.empty() && cluster_level > newest_feature_level)
-    return Error{Code::unsupported, "this gpl is too old for the cluster's feature level (" +
-                                        std::to_string(cluster_level) +
-                                        "). Install the cluster's version here or on " +
-                                        remote.host_name};
   if (given.empty() && remote.platform != own_platform()) return other_platform_error(remote);
-  const Result<std::string> binary = read_binary(given.empty() ? posix::own_program() : given);
-  if (!binary.ok()) return binary.error();
-  const Status copied =
-      upload_binary(remote, binary.value(),
-                    R"sh(if [ -e "$d/gpl" ]; then echo "$d/gpl is too old or does not run. )sh"
-                    R"sh(Upgrade or remove it"; exit 1; fi; )sh",
-                    "", voice);
-  return copied.ok() ? found : copied.error();
+  if (const auto absent = host.run(std::string(script_start) +
+                                   R"sh(if [ -e "$d/gpl" ]; then echo "$d/gpl is of another )sh"
+                                   R"sh(version or does not run. Remove it"; exit 1; fi)sh");
+      !absent.ok())
+    return install_error(remote, absent.error().message);
+  const auto staged = stage_program(remote, given.empty() ? posix::own_program() : given, voice);
+  return staged.ok() ? install_staged(staged.value()) : staged;
+}
+
+Status check_binaries(const std::vector<std::string>& binaries) {
+  const Result<std::string> checked = given_binary_for("", binaries);
+  return checked.ok() ? success() : Status(checked.error());
 }
 
 Result<std::optional<std::string>> find_replacement(const RemoteInstallation& remote,
                                                     const std::vector<std::string>& binaries) {
   const std::optional<std::string> none;
   const bool is_outdated = is_older_version(remote.version, GPL_VERSION);
+  if (!is_outdated && !remote.has_our_protocol()) return remote.version_error();
   const Result<std::string> hash = replaceable_hash(remote);
   if (!hash.ok()) return hash.error();
   if (hash.value().empty() && is_outdated)
     return Error{Code::unsupported, remote.host_name + " has gpl " + remote.version + " as " +
                                         remote.program +
-                                        ", which 'gpl init' did not install. Upgrade it in the way "
-                                        "that it was installed, and repeat this command"};
+                                        ", which 'gpl init' did not install. Upgrade its package "
+                                        "first, and repeat this command"};
   if (hash.value().empty()) return none;
   Result<std::string> path = given_binary_for(remote.platform, binaries);
   if (!path.ok()) return path.error();
@@ -216,24 +211,61 @@ Result<std::optional<std::string>> find_replacement(const RemoteInstallation& re
   return sha256_in_hex(binary.value()) == hash.value() ? none : std::optional(path.value());
 }
 
-Status replace_program(RemoteInstallation& remote, const std::string& binary,
-                       const client::Voice& voice) {
+Result<RemoteInstallation> stage_program(const RemoteInstallation& remote,
+                                         const std::string& binary, const client::Voice& voice) {
   const Result<std::string> bytes = read_binary(binary);
   if (!bytes.ok()) return bytes.error();
-  // Another host with the same home directory may have received it meanwhile.
-  if (replaceable_hash(remote).value_or("") == sha256_in_hex(bytes.value())) {
-    const Result<RemoteInstallation> current = find_installed(remote.host);
-    if (current.ok()) remote = current.value();
-    return current.ok() ? success() : Status(current.error());
+  const std::string start =
+      script_start + ("expected=" + sha256_in_hex(bytes.value())) + R"sh(; n="$d/.gpl.next"; )sh";
+  const std::string report = R"sh(echo "${v##* } $n")sh";
+  // An interrupted command may have left it, or the home directory may be shared.
+  Result<std::string> output = remote.host.run(
+      start + R"sh([ "$(hash_of "$n")" = $expected ]; v=$("$n" --version); )sh" + report);
+  if (!output.ok()) {
+    voice.say("copying gpl (" + format_file_size(bytes.value().size()) + ") to ~/.local/bin on " +
+              remote.host.address().host);
+    output = remote.host.run(
+        start +
+            R"sh(mkdir -p "$d"; t=$(mktemp "$d/.gpl.XXXXXX"); clean() { rm -f "$t"; }; )sh"
+            R"sh(trap clean EXIT; trap "exit 1" HUP PIPE TERM; cat > "$t"; )sh"
+            R"sh([ "$(hash_of "$t")" = $expected ] || )sh"
+            R"sh({ echo "the copy has the wrong hash"; exit 1; }; )sh"
+            R"sh(chmod 755 "$t"; v=$("$t" --version); )sh"
+            R"sh([ "${v%% *}" = gpl ] || { echo "the binary is not gpl"; exit 1; }; )sh"
+            R"sh(mv "$t" "$n"; )sh" +
+            report,
+        bytes.value());
   }
-  // The link keeps the earlier file for processes on other NFS clients.
-  return upload_binary(
-      remote, bytes.value(), "",
-      "w=" + shell_words({remote.version}) +
-          R"sh(; o=$({ echo "$v"; echo "$w"; } | sort -t . -k 1,1n -k 2,2n -k 3,3n | head -n 1); )sh"
-          R"sh([ "$o" = "$w" ] || { echo "the binary is gpl $v, which is older than $w"; exit 1; }; )sh"
-          R"sh(record replaced; )sh",
-      voice);
+  if (!output.ok()) return install_error(remote, output.error().message);
+  const std::string_view line = split(output.value(), '\n').back();
+  RemoteInstallation staged = remote;
+  staged.version = line.substr(0, line.find(' '));
+  staged.program = line.substr(line.find(' ') + 1);
+  const bool is_older =
+      remote.has_our_protocol() && is_older_version(staged.version, remote.version);
+  if (staged.has_our_protocol() && !is_older) return staged;
+  discard_staged(staged);
+  return install_error(remote, "the binary is gpl " + staged.version + ", but " +
+                                   (is_older ? remote.version : GPL_VERSION) + " is needed");
+}
+
+void discard_staged(const RemoteInstallation& staged) {
+  // A copy that stays is reused or replaced by the next command.
+  (void)staged.host.run(shell_words({"rm", "-f", staged.program}));
+}
+
+Result<RemoteInstallation> install_staged(RemoteInstallation staged) {
+  // The link `replaced` keeps the earlier file for processes on other NFS clients. Another host
+  // with the same home directory may have installed the copy already.
+  const Result<std::string> output = staged.host.run(
+      script_start + ("n=" + shell_words({staged.program})) + R"sh(; r="$HOME/)sh" +
+      copy_records_directory +
+      R"sh("; record() { { mkdir -p "$r" && ln -f "$d/gpl" "$r/$1"; } 2> /dev/null || :; }; )sh"
+      R"sh(if [ -e "$n" ]; then record replaced; mv "$n" "$d/gpl"; record copied; fi; )sh"
+      R"sh(echo "$d/gpl")sh");
+  if (!output.ok()) return install_error(staged, output.error().message);
+  staged.program = split(output.value(), '\n').back();
+  return staged;
 }
 
 }  // namespace gpl::startup

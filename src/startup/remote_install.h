@@ -6,7 +6,6 @@
 
 #include "gpl/client/ssh_host.h"
 #include "gpl/client/voice.h"
-#include "gpl/core/feature_level.h"
 
 namespace gpl::startup {
 
@@ -25,21 +24,23 @@ struct RemoteInstallation {
   Result<std::string> run(const std::string& arguments, std::string_view input = {}) const;
   /// Replaces the prefix of the remote gpl's messages with the machine's name.
   std::string attributed(const std::string& output) const;
-  bool supports_links() const;
+  /// Judges by `version`: only patch releases are known to share a protocol.
+  bool has_our_protocol() const;
+  /// For a host without our protocol: names both versions, and the side that needs an upgrade.
+  Error version_error() const;
   /// Starts the worker under the host's service manager. Returns false if that is not possible.
   bool start_service(const client::Voice& voice) const;
 };
 
-/// An empty version is that of a peer of gpl 0.1.0, which reports none.
 bool is_older_version(std::string_view version, std::string_view other);
 
-/// Finds the newest gpl on the host that supports ssh://. If there is none, `program` is empty.
+/// Finds the newest gpl on the host, preferring our protocol. If there is none, `program` is empty.
 Result<RemoteInstallation> find_installed(const client::SshHost& host);
 
-/// Finds the newest gpl on the host that supports ssh:// and `cluster_level`. Otherwise it copies
-/// the first of `binaries` for the host's platform, or this binary, to ~/.local/bin/gpl. It never
-/// replaces a file. Code::unsupported if no binary fits; Code::invalid if one is not a program.
-Result<RemoteInstallation> ensure_installed(const client::SshHost& host, FeatureLevel cluster_level,
+/// Finds a gpl with our protocol on the host. Otherwise it copies the first of `binaries` for the
+/// host's platform, or this binary, to ~/.local/bin/gpl. It never replaces a file, nor copies to a
+/// host with a peer. Code::unsupported if no binary fits; Code::invalid if one is not a program.
+Result<RemoteInstallation> ensure_installed(const client::SshHost& host,
                                             const std::vector<std::string>& binaries,
                                             const client::Voice& voice);
 
@@ -48,9 +49,16 @@ Result<RemoteInstallation> ensure_installed(const client::SshHost& host, Feature
 Result<std::optional<std::string>> find_replacement(const RemoteInstallation& remote,
                                                     const std::vector<std::string>& binaries);
 
-/// Replaces ~/.local/bin/gpl with the result of `find_replacement`, unless that is older. Processes
-/// keep running the earlier binary, also on other machines that share the directory.
-Status replace_program(RemoteInstallation& remote, const std::string& binary,
-                       const client::Voice& voice);
+/// Code::invalid unless each file is a program for a supported platform.
+Status check_binaries(const std::vector<std::string>& binaries);
+
+/// Copies a local binary to a hidden file in ~/.local/bin, and returns that copy. Fails if it does
+/// not run there, lacks our protocol, or is older than the host's gpl.
+Result<RemoteInstallation> stage_program(const RemoteInstallation& remote,
+                                         const std::string& binary, const client::Voice& voice);
+void discard_staged(const RemoteInstallation& staged);
+/// Renames the copy to ~/.local/bin/gpl. Processes keep running the earlier binary, also on other
+/// machines that share the directory.
+Result<RemoteInstallation> install_staged(RemoteInstallation staged);
 
 }  // namespace gpl::startup

@@ -53,14 +53,13 @@ std::optional<PropertyNames> query_set_properties(const std::string& unit,
 }  // namespace
 
 std::optional<Finding> check_unit_limits() {
-  // Without isolation, or with the capabilities of gpl 0.2.0, jobs stay in the worker's unit.
+  // Without isolation, jobs stay in the worker's unit.
   if (::access(config::system_home, F_OK) != 0 ||
       config::read_configuration("/etc/gpl/gpl.toml").value_or({}).isolate_jobs == false)
     return std::nullopt;
   const std::string properties(restricting_properties);
-  const auto worker =
-      query_set_properties("gpl-worker.service", properties + ",AmbientCapabilities");
-  if (!worker || worker->contains("AmbientCapabilities")) return std::nullopt;
+  const auto worker = query_set_properties("gpl-worker.service", properties);
+  if (!worker) return std::nullopt;
   // Any instance has the settings of the template. Showing one does not start it.
   const auto jobs = query_set_properties("gpl-helper@check.service", properties);
   if (!jobs) return std::nullopt;

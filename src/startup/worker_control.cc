@@ -15,10 +15,10 @@
 #include "gpl/client/private_queue.h"
 #include "gpl/config/private_queue.h"
 #include "gpl/config/system_worker.h"
+#include "gpl/core/short_list.h"
 #include "gpl/core/text.h"
 #include "gpl/migrate/format_1.h"
 #include "gpl/posix/clock.h"
-#include "gpl/posix/descendants.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/privileges.h"
@@ -27,6 +27,7 @@
 #include "gpl/posix/spawn.h"
 #include "gpl/posix/this_process.h"
 #include "startup/daemon.h"
+#include "startup/upgrade_checks.h"
 #include "startup/worker_process.h"
 
 namespace gpl::startup {
@@ -52,13 +53,6 @@ std::string read_or_empty(const std::string& path) {
   return bytes.ok() ? std::move(bytes).value() : "";
 }
 
-/// Whether the worker has a SelfRestart. It cannot be asked: one that still waits to be admitted to
-/// its cluster responds to nothing.
-bool handles_restart_signal(pid_t pid) {
-  // gpl 0.1.0, which has none, ran only on Linux.
-  return posix::blocks_signal(pid, restart_signal).value_or(true);
-}
-
 /// Points to the reason why a worker failed. `log` is the file of its standard error, if any.
 std::string format_log_hint(const std::string& log) {
   std::error_code no_file;
@@ -76,24 +70,6 @@ std::vector<char*> pointers_to(std::vector<std::string>& strings) {
   return pointers;
 }
 
-/// The command that restarts the process through systemd, or nothing if no unit of gpl runs it.
-std::vector<std::string> systemctl_restart(pid_t pid) {
-  const std::string groups = posix::control_groups_of(pid);
-  for (const std::string_view line : split(groups, '\n')) {
-    const std::string unit(line.substr(line.rfind('/') + 1));
-    if (!unit.starts_with("gpl") || !unit.ends_with(".service")) continue;
-    const bool is_user_unit = line.find("/user@") != std::string_view::npos;
-    return {"systemctl", is_user_unit ? "--user" : "--system", "restart", unit};
-  }
-  return {};
-}
-
-/// Whether the process is the child of a container's first process, which would end with it.
-bool runs_container(pid_t pid) {
-  const std::string first = posix::process_name(1);
-  return posix::parent_of(pid) == 1 && first != "systemd" && first != "init";
-}
-
 /// Gives this process the worker's environment and working directory.
 Status adopt_environment(pid_t pid) {
   const Result<std::vector<std::string>> variables = posix::process_environment(pid);
@@ -107,19 +83,6 @@ Status adopt_environment(pid_t pid) {
     if (const std::size_t equals = variable.find('='); equals != std::string::npos)
       ::setenv(variable.substr(0, equals).c_str(), variable.c_str() + equals + 1, 0);
   return success();
-}
-
-/// For a worker of gpl 0.1.0: stops it, and executes `arguments`. Returns only on failure.
-Error replace_process(pid_t pid, const std::string& state_directory,
-                      std::vector<std::string> arguments) {
-  if (!posix::belongs_to_caller(pid))
-    return {Code::denied, "the worker belongs to another user; run this command as that user"};
-  posix::adopt_limits_of(pid);
-  cli::complain("restarting the worker with gpl " GPL_VERSION);
-  if (Status stopped = stop_process(pid, state_directory); !stopped.ok()) return stopped.error();
-  ::execv(arguments.front().c_str(), pointers_to(arguments).data());
-  return posix::io_error("the worker has stopped, but cannot be started again from " +
-                         arguments.front());
 }
 
 Result<std::unique_ptr<client::Session>> connect_to_worker(const config::Folders& folders) {
@@ -159,55 +122,81 @@ Status restart_in_place(pid_t pid, const config::Folders& folders, const std::st
   return success();
 }
 
+/// Checks that this binary can replace the worker, and adopts the environment of a running one.
+Status check_worker(pid_t pid, const config::Folders& folders, const CheckWorkerArguments& check) {
+  if (std::string advice = migrate::upgrade_advice(folders.state); !advice.empty())
+    return Error{Code::unsupported, std::move(advice)};
+  if (migrate::has_uncontrollable_keeper(folders.state)) {
+    const auto jobs = list_running_jobs(folders.state, [](const JobDescription&) { return true; });
+    if (!jobs.ok()) return jobs.error();
+    if (!jobs.value().empty())
+      return Error{
+          Code::busy,
+          "the keeper is too old to hand over its running jobs: " + short_list(jobs.value()) +
+              ". Cancel them, or run 'gpl peers drain' with the cluster's version of gpl"};
+  }
+  // Without the worker's options, only its configuration can be checked.
+  if (pid <= 0) return check({"coordinator"});
+  // The signal would kill a worker without a SelfRestart.
+  if (!posix::blocks_signal(pid, restart_signal).value_or(true))
+    return Error{Code::unsupported,
+                 "the worker is too old to restart in place. When its jobs have ended, run 'gpl "
+                 "worker stop', and start it again with this gpl"};
+  const Result<std::vector<std::string>> found = posix::process_arguments(pid);
+  if (!found.ok())
+    return found.error().code == Code::unsupported ? check({"worker"}) : found.error();
+  if (found.value().size() < 2) return no_worker();
+  if (!config::is_system_state(folders.state))
+    if (Status adopted = adopt_environment(pid); !adopted.ok()) return adopted;
+  return check({found.value().begin() + 1, found.value().end()});
+}
+
+Status restart_private_queue(const config::Folders& folders) {
+  if (const auto settings = cli::own_configuration(folders); !settings.ok())
+    return Error{settings.error().code,
+                 "the private queue was not restarted: " + settings.error().message};
+  // One lock covers the stop and the start, or a waiting client would start its own version.
+  posix::Command command =
+      posix::command_here({posix::own_program(), "__service", "queue", "replace"});
+  command.working_folder = "/";
+  if (posix::ToolRun starter(command); starter.failure() != 0 || starter.wait_for_status() != 0)
+    return Error{Code::io, "the private queue was not restarted: " +
+                               (starter.failure() != 0 ? posix::errno_text(starter.failure())
+                                                       : std::string(trimmed(starter.err())))};
+  const client::Voice quiet(true);
+  if (const auto next = client::open_private_queue(folders, false, quiet); !next.ok())
+    return next.error();
+  cli::complain("the private queue has restarted with gpl " GPL_VERSION);
+  return success();
+}
+
 Status restart(const config::Folders& folders, const CheckWorkerArguments& check) {
   const pid_t pid = listening_peer(folders.state);
-  if (pid > 0 && config::is_private_queue(folders.state)) {
-    if (Status stopped = stop_process(pid, folders.state); !stopped.ok()) return stopped;
-    const client::Voice quiet(true);
-    if (const auto next = client::open_private_queue(folders, false, quiet); !next.ok())
-      return next.error();
-    cli::complain("the private queue has restarted with gpl " GPL_VERSION);
-    return success();
-  }
+  // The queue may have been moved aside for a worker.
+  if (const std::optional<std::string> queue = config::find_private_queue(folders.state))
+    if (const pid_t queue_pid = listening_peer(*queue); queue_pid > 0)
+      if (Status done = restart_private_queue(folders); !done.ok() || pid <= 0 || pid == queue_pid)
+        return done;
   if (pid <= 0 && config::uses_system_worker(folders)) return no_worker(folders, "reload");
   if (pid <= 0)
     return Error{Code::not_found, no_worker().message + ". Start one with 'gpl worker --detach'"};
-  if (std::string advice = migrate::upgrade_advice(folders.state); !advice.empty())
-    return Error{Code::unsupported, std::move(advice)};
-  Result<std::vector<std::string>> found = posix::process_arguments(pid);
-  // Without the worker's options, only its configuration can be checked.
-  if (!found.ok() && found.error().code == Code::unsupported)
-    found = std::vector<std::string>{"gpl", "worker"};
-  if (!found.ok()) return found.error();
-  std::vector<std::string>& arguments = found.value();
-  if (arguments.size() < 2) return no_worker();
-  arguments.front() = posix::started_as();
-  const bool restarts_itself = handles_restart_signal(pid);
-  const std::string running = "gpl 0.1.0";
-  std::vector<std::string> systemctl = systemctl_restart(pid);
-  if (!restarts_itself && !systemctl.empty()) {
-    cli::complain(running + " cannot restart in place; running " + shell_words(systemctl));
-    ::execvp(systemctl.front().c_str(), pointers_to(systemctl).data());
-    return posix::io_error("cannot run systemctl");
-  }
-  // The environment of a process with capabilities is unreadable.
-  if (!restarts_itself || !config::is_system_state(folders.state))
-    if (Status adopted = adopt_environment(pid); !adopted.ok()) return adopted;
-  const Result<bool> detached = check({arguments.begin() + 1, arguments.end()});
-  if (!detached.ok())
-    return Error{detached.error().code,
-                 "the worker was not restarted, because it could not start again: " +
-                     detached.error().message};
-  if (restarts_itself) return restart_in_place(pid, folders, arguments.front());
-  if (!detached.value()) {
-    if (runs_container(pid))
-      return Error{Code::unsupported,
-                   running + " cannot restart in place, and stopping it may end this container " +
-                       "and its jobs. Run 'gpl peers drain', then restart the container"};
-    cli::complain(running + " cannot restart in place, so the new worker runs in the background");
-    arguments.emplace_back("--detach");
-  }
-  return replace_process(pid, folders.state, arguments);
+  if (Status ready = check_worker(pid, folders, check); !ready.ok())
+    return Error{ready.error().code, "the worker was not restarted: " + ready.error().message};
+  return restart_in_place(pid, folders, posix::started_as());
+}
+
+Status check_restart_alone(const config::Folders& folders, const CheckWorkerArguments& check) {
+  const pid_t pid = listening_peer(folders.state);
+  if (pid <= 0) return success();
+  if (Status ready = check_worker(pid, folders, check); !ready.ok()) return ready;
+  if (connect_to_worker(folders).ok()) return success();
+  const auto jobs = list_running_jobs(folders.state, needs_contact);
+  if (!jobs.ok()) return jobs.error();
+  if (jobs.value().empty()) return success();
+  return Error{Code::busy,
+               "a restart would cut this machine off from peers of the old version. That would "
+               "interrupt its services and jobs with --on-loss retry or fail: " +
+                   short_list(jobs.value())};
 }
 
 }  // namespace
@@ -246,6 +235,20 @@ int restart_worker(const CheckWorkerArguments& check) {
   if (done.ok()) return 0;
   cli::complain(done.error().message);
   return done.error().code == Code::invalid ? cli::exit_usage : exit_no_service;
+}
+
+int check_upgrade(const std::string& old_program, const CheckWorkerArguments& check) {
+  const Result<config::Folders> folders = cli::own_folders();
+  if (!folders.ok()) return cli::complain_of(folders.error(), 1);
+  const std::string peers = old_program.empty() ? "" : list_reachable_peers(old_program);
+  const Status ready = check_worker(listening_peer(folders.value().state), folders.value(), check);
+  return ready.ok() ? cli::print(peers) : cli::complain_of(ready.error(), 1);
+}
+
+int check_package_restart(const CheckWorkerArguments& check) {
+  const Result<config::Folders> folders = cli::own_folders();
+  const Status ready = folders.ok() ? check_restart_alone(folders.value(), check) : folders.error();
+  return ready.ok() ? 0 : cli::complain_of(ready.error(), 1);
 }
 
 SelfRestart::SelfRestart(std::string state_directory)

@@ -15,9 +15,9 @@
 #include "gpl/config/key_file.h"
 #include "gpl/config/membership_file.h"
 #include "gpl/config/set_up_check.h"
+#include "gpl/config/system_worker.h"
 #include "gpl/core/text.h"
 #include "gpl/engine/allocation.h"
-#include "gpl/helper/root_helper.h"
 #include "gpl/migrate/format_1.h"
 #include "gpl/peer/offer.h"
 #include "gpl/posix/clock.h"
@@ -60,7 +60,7 @@ Result<peer::Lending> find_allocation(const peer::Lending& lending) {
   return allocated;
 }
 
-/// The system unit of gpl 0.2.0 grants them, and an administrator may have kept a copy of it.
+/// Jobs would inherit them.
 bool has_unit_capabilities() { return ::geteuid() != 0 && posix::has_privileges(0); }
 
 }  // namespace
@@ -114,11 +114,15 @@ int start_ephemeral(const cli::ParsedOptions& options) {
 }
 
 int start_worker(const cli::ParsedOptions& options, bool lends) {
-  // This comes before the first file that the worker's account can write is read.
   if (has_unit_capabilities()) {
-    if (const Status forked = helper::fork_listener(); !forked.ok())
-      cli::complain(forked.error().message);
     posix::drop_privileges();
+    // Such a unit does not start the root helper, so no job could run.
+    if (config::is_system_state(cli::own_folders().value_or({}).state))
+      return cli::complain_of(
+          {Code::invalid,
+           "gpl-worker.service grants capabilities, so it is a copy of an outdated unit. Run 'sudo "
+           "systemctl revert gpl-worker', and then 'sudo systemctl restart gpl-worker'"},
+          cli::exit_usage);
   }
   complete_ssh_path();
   Result<Service> service = make_service_with_key(options, lends);
@@ -129,7 +133,7 @@ int start_worker(const cli::ParsedOptions& options, bool lends) {
   const std::string& state = service.value().folders.state;
   if (service.value().options.configuration.isolate_jobs == true) {
     posix::start_isolating_jobs();
-    // The listener needs a connection to stay. The peer reports a failure, and tries again.
+    // Now the helper is still this binary. The peer reports a failure, and tries again.
     (void)attempt::connect_to_helper();
   }
   const Result<bool> is_known = posix::exists_at(AT_FDCWD, state);
@@ -174,19 +178,19 @@ int start_worker(const cli::ParsedOptions& options, bool lends) {
   return ::getpid() == 1 ? serve_as_init(in_foreground) : in_foreground();
 }
 
-Result<bool> check_restart(const cli::ParsedOptions& options, bool lends) {
+Status check_restart(const cli::ParsedOptions& options, bool lends) {
   const Result<Service> service = make_service(options, lends);
   if (!service.ok()) return service.error();
   const auto joined = config::read_membership(service.value().folders.state);
   if (!joined.ok()) return joined.error();
-  if (joined.value()) return service.value().detached;
+  if (joined.value()) return success();
   const std::string& configuration = service.value().folders.configuration;
   const Result<std::optional<auth::Key>> key = config::read_key(configuration);
   if (!key.ok()) return key.error();
   if (!key.value() || key.value()->role() != auth::Role::peer)
     return Error{Code::invalid,
                  "the cluster's key is not in " + config::key_file_path(configuration)};
-  return service.value().detached;
+  return success();
 }
 
 }  // namespace gpl::startup

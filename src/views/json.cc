@@ -7,7 +7,7 @@
 #include "gpl/core/job_paths.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
-#include "gpl/wire/status_fields.h"
+#include "gpl/wire/client_message.h"
 
 namespace gpl::views {
 namespace {
@@ -218,13 +218,13 @@ Json deadline_json(const DrainDeadline& deadline) {
 
 Json job_json(const wire::JobSummary& job) {
   const bool has_ended = job.outcome.has_value();
-  const JobStatus status = status_of(job);
+  const JobStatus status = job.status;
   const JobOversight oversight = *job.oversight ? **job.oversight : JobOversight();
   Json json = {
       {"job", job.id},
       {"name", or_null(job.name)},
       {"command", job.command},
-      {"state", job.state},
+      {"state", enumerator_name(job.status.state)},
       {"why", or_null(job.why)},
       {"reason",
        status.reason == JobReason::none ? Json(nullptr) : Json(enumerator_name(status.reason))},
@@ -272,12 +272,12 @@ Json peer_json(const wire::PeerSummary& peer) {
   for (const Label& label : view.labels) labels[label.key] = label.value;
   return {{"peer", view.name},
           {"id", hex(peer.id.value)},
-          {"state", peer.state},
+          {"state", wire::name_of(peer.state)},
           {"part", or_null(peer.part)},
           {"address", or_null(peer.address)},
           {"version", or_null(*peer.version)},
           {"keeper_version", or_null(*peer.keeper_version)},
-          {"feature_level", std::max(*peer.feature_level, first_feature_level)},
+          {"feature_level", wire::protocol},
           {"platform", to_string(platform_of(view.host))},
           {"container_runtimes", container_runtimes_json(view.host)},
           {"labels", std::move(labels)},
@@ -354,7 +354,7 @@ std::string cluster_json(const wire::ClusterStatus& status) {
                   {"can_lose", status.can_lose},
                   {"single_copies", *status.single_copies},
                   {"unprotected", status.unprotected},
-                  {"feature_level", std::max(*status.feature_level, first_feature_level)},
+                  {"feature_level", wire::protocol},
                   {"peers", list_of(status.peers, peer_json)},
                   {"active", list_of(status.active, job_json)},
                   {"more_active", status.more_active},
@@ -373,7 +373,7 @@ std::string notification_json(const wire::JobSummary& job) {
 
 std::string peers_json(const wire::ClusterStatus& status) {
   return to_text({{"schema", 1},
-                  {"feature_level", std::max(*status.feature_level, first_feature_level)},
+                  {"feature_level", wire::protocol},
                   {"peers", list_of(status.peers, peer_json)}});
 }
 

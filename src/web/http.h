@@ -16,7 +16,6 @@ enum class HttpStatus {
   method_not_allowed = 405,
   content_too_large = 413,
   headers_too_large = 431,
-  not_implemented = 501,
   bad_gateway = 502,
   unavailable = 503,
   gateway_timeout = 504,

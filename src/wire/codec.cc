@@ -1,6 +1,5 @@
 #include "gpl/wire/codec.h"
 
-#include "gpl/core/levels.h"
 #include "gpl/wire/gang_message.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
@@ -35,32 +34,9 @@ std::string encode(const T& value) {
   return encode_as<std::string>(value);
 }
 
-namespace {
-
-Error above_level(FeatureLevel needed, FeatureLevel reader) {
-  if (needed > newest_feature_level)
-    return {Code::unsupported, "no released version of gpl supports it"};
-  return {Code::unsupported, "it needs feature level " + std::to_string(needed) +
-                                 ", and the receiver supports level " + std::to_string(reader)};
-}
-
-}  // namespace
-
-template <class Bytes, class T>
-Result<Bytes> encode_reply(const T& value, FeatureLevel reader) {
-  if (levels::of(value) <= reader) return encode_as<Bytes>(value);
-  T reduced = value;
-  levels::reduce(reduced, reader);
-  if (const FeatureLevel left = levels::of(reduced); left > reader)
-    return above_level(left, reader);
-  return encode_as<Bytes>(reduced);
-}
-
-template <class Bytes, class T>
-Result<Bytes> encode_request(const T& value, FeatureLevel reader) {
-  if (const FeatureLevel needed = levels::required(value); needed > reader)
-    return above_level(needed, reader);
-  return encode_reply<Bytes>(value, reader);
+template <class T>
+ByteChain encode_chain(const T& value) {
+  return encode_as<ByteChain>(value);
 }
 
 template <class T>
@@ -107,14 +83,8 @@ GPL_TRAVELS(StatePart, "state part");
 GPL_TRAVELS(ResourceRecord, "resource record");
 #undef GPL_TRAVELS
 
-template Result<std::string> encode_request(const ClientMessage&, FeatureLevel);
-template Result<std::string> encode_request(const PeerToKeeper&, FeatureLevel);
-template Result<std::string> encode_request(const LinkMessage&, FeatureLevel);
-template Result<std::string> encode_request(const GangPlan&, FeatureLevel);
-template Result<std::string> encode_reply(const PeerMessage&, FeatureLevel);
-template Result<std::string> encode_reply(const KeeperToPeer&, FeatureLevel);
-template Result<ByteChain> encode_request<ByteChain>(const ClientMessage&, FeatureLevel);
-template Result<ByteChain> encode_reply<ByteChain>(const PeerMessage&, FeatureLevel);
+template ByteChain encode_chain(const ClientMessage&);
+template ByteChain encode_chain(const PeerMessage&);
 
 std::optional<Roster> decode_roster(std::string_view bytes) {
   Result<LinkMessage> message = decode<LinkMessage>(bytes);

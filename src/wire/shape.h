@@ -11,8 +11,8 @@
 #include <utility>
 #include <variant>
 
+#include "gpl/core/added.h"
 #include "gpl/core/boxed.h"
-#include "gpl/core/feature_level.h"
 #include "gpl/core/id.h"
 #include "gpl/core/members.h"
 #include "gpl/core/result.h"
@@ -52,13 +52,13 @@ consteval std::size_t count_original(TypeList<Members...>) {
   constexpr std::size_t added_count = (std::size_t{0} + ... + std::size_t{is_added_field<Members>});
   constexpr std::array<bool, sizeof...(Members)> is_added = {is_added_field<Members>...};
   static_assert(std::is_sorted(is_added.begin(), is_added.end()),
-                "a member that follows a Since or Hint must be one too");
+                "a member that follows an Added must be one too");
   return sizeof...(Members) - added_count;
 }
 
 }  // namespace detail
 
-/// The number of members that are always encoded. Those after them are AddedFields.
+/// The number of members that are always encoded. Those after them are Added.
 template <class T>
 inline constexpr std::size_t original_members = detail::count_original(MemberTypes<T>());
 

@@ -215,8 +215,7 @@ TEST_CASE("a prepared task follows the withdrawal of a card") {
     CHECK(failed->errno_value != 0);
   } else {
     CHECK(outcome == Outcome{Exited{0}});
-    CHECK(gpl::posix::read_file_at(AT_FDCWD, scene.state() + "/attempts/1.1.1/stdout", 100)
-              .value_or("") == "GPU-2\n");
+    CHECK(scene.output(next) == "GPU-2\n");
   }
 }
 

@@ -54,11 +54,7 @@ struct CopiesScene : KeeperScene {
     CHECK(told);
     return told ? std::string(name_of(ended.at(fence_of_task(number)).outcome)) : "";
   }
-  std::string output_of(std::uint64_t number) const {
-    const auto bytes = posix::read_file_at(
-        AT_FDCWD, state() + "/attempts/1.7." + std::to_string(number) + "/stdout", 1000);
-    return bytes.ok() ? bytes.value() : "";
-  }
+  std::string output_of(std::uint64_t number) const { return output(fence_of_task(number)); }
 };
 
 TEST_CASE("an attempt runs in what was staged for it") {

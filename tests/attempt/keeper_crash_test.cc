@@ -78,13 +78,13 @@ class KillBefore {
 
 /// One attempt's life under a keeper that is killed before its n-th step. False: it did not come
 /// to that.
-bool live_through(int n) {
+bool live_through(int n, const std::string& more_output) {
   CAPTURE(n);
   KeeperScene scene;
   TemporaryFolder outside;
   const Fence fence = KeeperScene::fence(1);
   const std::string script = "echo ran >>" + outside.path() + "/runs; echo $TMPDIR >" +
-                             outside.path() + "/temp; echo begun; exit 4";
+                             outside.path() + "/temp; echo begun; " + more_output + "exit 4";
   scene.start_keeper();
   scene.connect();
   KillBefore fate(scene.keeper(), n);
@@ -212,9 +212,12 @@ TEST_CASE("a new keeper removes the TMPDIR of an attempt that was discarded just
 TEST_CASE("a keeper that is killed at any point has told nothing that is not so after it") {
   SKIP_UNLESS(can_trace_child(), "needs ptrace");
   int n = 1;
-  while (live_through(n)) ++n;
+  while (live_through(n, "head -c 20000 /dev/zero >&2; ")) ++n;
   CHECK(n > 20);
   MESSAGE("killed at ", n - 1, " points");
+  // Little output is a record, which takes fewer steps.
+  for (n = 1; live_through(n, "");) ++n;
+  CHECK(n > 10);
 }
 
 }  // TEST_SUITE("keeper crash")

@@ -196,7 +196,10 @@ TEST_CASE("output stays in the journal through rewrites, until it is dropped or 
   TemporaryFolder folder;
   KeeperJournal journal = open_in(folder);
   std::vector<Exit> exits{exit_of(1), exit_of(2), exit_of(3)};
-  for (Exit& exit : exits) exit.output = "output " + std::to_string(exit.job.value);
+  for (Exit& exit : exits) {
+    exit.output = "output " + std::to_string(exit.job.value);
+    exit.recorded = attempt::StreamSizes{exit.output.size(), 0};
+  }
   REQUIRE(journal.keep(exits).ok());
   CHECK(open_in(folder).outputs().size() == 3);
   journal.drop_output(fence(1));
@@ -209,6 +212,27 @@ TEST_CASE("output stays in the journal through rewrites, until it is dropped or 
   const KeeperJournal::Content content = open_in(folder).take_content();
   CHECK(content.exits.at(fence(1)).output.empty());
   CHECK(content.exits.at(fence(3)) == exits[2]);
+}
+
+TEST_CASE("a journal takes over the exits, output and highest marks of another generation") {
+  TemporaryFolder folder;
+  KeeperJournal earlier = open_in(folder);
+  std::vector<Exit> exits{exit_of(1), exit_of(2)};
+  exits[0].output = "output";
+  exits[0].recorded = attempt::StreamSizes{6, 0};
+  const Fence higher{1, AttemptId{7}, TaskId{9}};
+  REQUIRE(earlier.keep(exits, {higher}).ok());
+  const posix::Fd attempts = posix::open_folder(folder.path()).value();
+  KeeperJournal own = KeeperJournal::open(attempts.get(), 1).value();
+  REQUIRE(own.keep({exit_of(3)}, {{1, AttemptId{7}, TaskId{4}}}).ok());
+
+  CHECK(own.adopt(0, [](const Fence& each) { return each == fence(2); }).value().exits.size() == 1);
+  REQUIRE(own.remove_adopted({0}).ok());
+  CHECK(::access((folder / "exits").c_str(), F_OK) != 0);
+  KeeperJournal next = KeeperJournal::open(attempts.get(), 1).value();
+  CHECK(next.marks().at(higher.placing()) == higher.task);
+  CHECK(next.take_content().exits ==
+        std::map<Fence, Exit>{{fence(1), exits[0]}, {fence(3), exit_of(3)}});
 }
 
 TEST_CASE("a journal is tidied while nobody waits, before it is full") {
@@ -324,6 +348,18 @@ TEST_CASE("no mark counts in a journal that is damaged, also once that cannot be
   folder.write("exits", bytes);
   REQUIRE(open_in(folder).keep({exit_of(1)}).ok());  // over what was damaged
   for (int keeper = 0; keeper < 2; ++keeper) CHECK_FALSE(open_in(folder).marks().contains(placing));
+}
+
+TEST_CASE(
+    "no mark counts once a damaged journal is adopted, because it may have had a higher one") {
+  TemporaryFolder folder;
+  REQUIRE(open_in(folder).keep({}, {{1, AttemptId{7}, TaskId{2}}}).ok());
+  REQUIRE(
+      KeeperJournal::open(folder.fd(), 1).value().keep({}, {{1, AttemptId{7}, TaskId{400}}}).ok());
+  folder.write("exits.1", folder.read("exits.1").substr(0, 20));
+  KeeperJournal journal = open_in(folder);
+  REQUIRE(journal.adopt(1, [](const Fence&) { return false; }).ok());
+  CHECK(journal.marks().empty());
 }
 
 }  // TEST_SUITE("keeper journal")

@@ -24,6 +24,7 @@
 #include "../marked_processes.h"
 #include "attempt/journal_content.h"
 #include "attempt/keeper/keeper_journal.h"
+#include "gpl/attempt/attempt_folder.h"
 #include "gpl/attempt/keeper.h"
 #include "gpl/attempt/kept_output.h"
 #include "gpl/config/folders.h"
@@ -206,9 +207,18 @@ class KeeperScene {
     return told ? ended.at(fence(number)).outcome : gpl::Lost{"not told"};
   }
   std::string output(std::uint64_t number, const std::string& stream = "stdout") const {
-    const auto bytes = gpl::posix::read_file_at(AT_FDCWD, attempt_path(number) + "/" + stream,
-                                                std::size_t{1} << 30);
-    return bytes.ok() ? bytes.value() : "";
+    return output(fence(number), stream);
+  }
+  /// From its record if the keeper has sent one, and otherwise from its file.
+  std::string output(const gpl::Fence& attempt, const std::string& stream = "stdout") const {
+    using gpl::wire::OutputStream;
+    if (const auto* end = find<gpl::wire::from_keeper::Ended>(attempt); end && *end->record)
+      return gpl::attempt::OutputRecord::unpack((*end->record)->packed)
+          .value()
+          .text_of(stream == "stdout" ? OutputStream::out : OutputStream::err);
+    const std::string path = gpl::attempt::AttemptFolder::path_of(state() + "/attempts", attempt);
+    return gpl::posix::read_file_at(AT_FDCWD, path + "/" + stream, std::size_t{1} << 30)
+        .value_or("");
   }
   /// What the keeper has written down of how it ended.
   std::optional<gpl::attempt::KeeperJournal::Exit> kept(std::uint64_t number) const {

@@ -23,10 +23,10 @@ TEST_CASE("how much an attempt has written is told with its end, unasked") {
   KeeperScene scene;
   scene.start_keeper();
   scene.connect();
-  scene.start(1, "echo one; echo three >&2");
+  scene.start(1, "head -c 20000 /dev/zero; echo three >&2");
   CHECK(scene.outcome(1) == Outcome{Exited{0}});
   REQUIRE(scene.until([&] { return scene.find<from::Grew>(scene.fence(1)) != nullptr; }));
-  CHECK(*scene.find<from::Grew>(scene.fence(1)) == from::Grew{scene.fence(1), 4, 6, true});
+  CHECK(*scene.find<from::Grew>(scene.fence(1)) == from::Grew{scene.fence(1), 20000, 6, true});
 }
 
 TEST_CASE("attempts that end together are all kept and told") {
@@ -48,7 +48,9 @@ TEST_CASE("a folder that was left as new serves the next attempt, a temporary fo
   KeeperScene scene;
   scene.start_keeper();
   scene.connect();
-  scene.start(1, "echo $TMPDIR");
+  // An attempt whose output is a record gives up its folder at once.
+  const std::string too_much = "; head -c 20000 /dev/zero >&2";
+  scene.start(1, "echo $TMPDIR" + too_much);
   CHECK(scene.outcome(1) == Outcome{Exited{0}});
   const std::string temp = scene.output(1);
   CHECK(eventually([&] { return ::access(temp.substr(0, temp.size() - 1).c_str(), F_OK) != 0; }));
@@ -61,7 +63,7 @@ TEST_CASE("a folder that was left as new serves the next attempt, a temporary fo
   }));
   scene.send(to::Discard{scene.fence(1)});
   REQUIRE(eventually([&] { return ::access(scene.attempt_path(1).c_str(), F_OK) != 0; }));
-  scene.start(2, "ls -A; ls -A $TMPDIR; echo $TMPDIR");
+  scene.start(2, "ls -A; ls -A $TMPDIR; echo $TMPDIR" + too_much);
   CHECK(scene.outcome(2) == Outcome{Exited{0}});
   struct stat second;
   REQUIRE(::stat(scene.attempt_path(2).c_str(), &second) == 0);

@@ -187,7 +187,7 @@ TEST_CASE("a watched attempt's growth is told, and its end") {
   scene.start_keeper();
   scene.connect();
   scene.start(1, "echo one; read line; echo two >&2");
-  auto order = scene.order_of(2, "echo one; read line; echo two >&2; echo $line");
+  auto order = scene.order_of(2, "echo one; read line; head -c 20000 /dev/zero >&2; echo $line");
   order.description.spec.pass_stdin = true;
   scene.order(order);
   REQUIRE(scene.runs(2));
@@ -203,7 +203,7 @@ TEST_CASE("a watched attempt's growth is told, and its end") {
   REQUIRE(scene.until([&] { return scene.find<from::Grew>(scene.fence(2))->ended; }));
   const from::Grew last = *scene.find<from::Grew>(scene.fence(2));
   CHECK(last.out_bytes == 9);
-  CHECK(last.err_bytes == 4);
+  CHECK(last.err_bytes == 20000);
   CHECK(scene.output(2) == "one\nline\n");
   REQUIRE(scene.find<from::InputTaken>(scene.fence(2)) != nullptr);
   CHECK(scene.find<from::InputTaken>(scene.fence(2))->offset == 5);

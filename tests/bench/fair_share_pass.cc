@@ -26,7 +26,6 @@ struct Workload {
 class PassBench {
  public:
   explicit PassBench(const Workload& workload) : workload_(workload) {
-    apply(command::SetFeatureLevel{newest_feature_level, now_});
     if (workload.has_caps) apply(command::SetQuota{{std::nullopt, {.gpus = 4}}, now_});
     for (std::uint64_t peer = 1; peer <= 100; ++peer) add_machine(PeerId{peer});
     for (int job = 0; job < 101'000; ++job) submit();

@@ -37,7 +37,7 @@ class Burst {
                                 {}});
     if (!made.ok()) return loop_.stop();
     connection_.emplace(std::move(made).value());
-    send(0, wire::Hello{wire::client_protocol, wire::client_protocol, "bench"});
+    send(0, wire::Hello{});
   }
   std::uint64_t acknowledged() const { return acknowledged_; }
 

@@ -53,8 +53,6 @@ struct TraceCluster {
   Scheduler scheduler;
   Instant now{1};
 
-  TraceCluster() { apply(command::SetFeatureLevel{newest_feature_level, now}); }
-
   void apply(const Command& command) {
     if (const auto error = state.apply(command).refused) give_up(error->message);
   }

@@ -29,7 +29,7 @@ class FakePeer {
   using Answering = std::function<void(FakePeer& peer, const gpl::wire::ClientMessage& message)>;
 
   FakePeer(const std::string& path, Answering answering,
-           gpl::wire::Answer greeting = gpl::wire::Hello{1, 1, "test"})
+           gpl::wire::Answer greeting = gpl::wire::Hello{})
       : FakePeer(std::move(answering), std::move(greeting)) {
     gpl::net::Listener::Told told;
     told.accepted = [this](gpl::posix::Fd socket, const gpl::net::PeerAddress&) {
@@ -39,7 +39,7 @@ class FakePeer {
   }
   /// Over TCP, on loopback; port 0: a free one.
   FakePeer(const gpl::auth::Key& key, std::uint16_t port, Answering answering,
-           gpl::wire::Answer greeting = gpl::wire::Hello{1, 1, "test"})
+           gpl::wire::Answer greeting = gpl::wire::Hello{})
       : FakePeer(std::move(answering), std::move(greeting)) {
     gpl::net::Gate::Told entered;
     entered.entered = [this](gpl::net::SecureSocket socket) {

@@ -13,10 +13,10 @@ using namespace gpl::client;
 
 namespace {
 
-wire::JobSummary in_state(const std::string& state) {
+wire::JobSummary in_state(JobState state) {
   wire::JobSummary job;
   job.id = JobId{12};
-  job.state = state;
+  job.status.state = state;
   return job;
 }
 
@@ -50,14 +50,14 @@ TEST_CASE("a signal without a name is told by number") {
 }
 
 TEST_CASE("a state says its place in the queue, and how far several tasks are") {
-  wire::JobSummary queued = in_state("queued");
+  wire::JobSummary queued = in_state(JobState::queued);
   CHECK(state_words(queued) == "queued");
   queued.position = 2;
   CHECK(state_words(queued) == "queued (#2)");
   queued.tasks = 10;
   queued.succeeded = 7;
   CHECK(state_words(queued) == "queued (7/10 ended)");  // the others wait for their next try
-  wire::JobSummary running = in_state("running");
+  wire::JobSummary running = in_state(JobState::running);
   CHECK(state_words(running) == "running");
   running.tasks = 100;
   running.succeeded = 35;
@@ -66,7 +66,7 @@ TEST_CASE("a state says its place in the queue, and how far several tasks are") 
 }
 
 TEST_CASE("the state of an ended job is its outcome") {
-  wire::JobSummary ended = in_state("ended");
+  wire::JobSummary ended = in_state(JobState::ended);
   ended.outcome = Exited{3};
   CHECK(state_words(ended) == "failed (3)");
   ended.tasks = 100;
@@ -97,7 +97,7 @@ TEST_CASE("what a job asks for is one line") {
 }
 
 TEST_CASE("kept files are named with their date and the way to them") {
-  wire::JobSummary job = in_state("ended");
+  wire::JobSummary job = in_state(JobState::ended);
   CHECK(kept_words(job) == "");
   job.kept_files = 1;
   CHECK(kept_words(job) == "1 output file kept. Fetch with 'gpl get 12'");

@@ -92,7 +92,7 @@ struct Scene {
     peer.emplace(folder / "sock", TreePeer(std::move(answering)));
     session = connect(folder / "sock", silent);
     request.job.spec.command = {"python", "train.py"};
-    request.source = folder / "here";
+    request.source = request.job.spec.folder = folder / "here";
     request.cache_folder = folder / "cache";
     attachment.spec = request.job.spec;
     attachment.target_folder = folder / "here";
@@ -272,7 +272,8 @@ TEST_CASE("what --out names is brought with its mode and forgotten there, the re
   CHECK((status.st_mode & 0777U) == 0755);
   CHECK(status.st_mtim.tv_sec == 1);
   CHECK(scene.peer->asked_of<wire::ForgetFiles>() ==
-        std::vector<wire::ForgetFiles>{{JobId{12}, TaskId{0}, {"out/model.pt"}}});
+        std::vector<wire::ForgetFiles>{
+            {JobId{12}, TaskId{0}, {"out/model.pt"}, false, std::optional(gpl::Fence{})}});
   REQUIRE(report.value().results.kept.size() == 1);
   CHECK(report.value().results.kept.front().path == "log.csv");
 }
@@ -299,7 +300,8 @@ TEST_CASE("of two tasks' files of one path only that which was brought is forgot
   scene.attachment.spec.outputs = {"out.txt"};
   REQUIRE(scene.run().ok());
   CHECK(scene.peer->asked_of<wire::ForgetFiles>() ==
-        std::vector<wire::ForgetFiles>{{JobId{12}, TaskId{0}, {"out.txt"}}});
+        std::vector<wire::ForgetFiles>{
+            {JobId{12}, TaskId{0}, {"out.txt"}, false, std::optional(gpl::Fence{})}});
 }
 
 TEST_CASE("a result whose path leads out is not written, and the run says that it failed") {
@@ -337,7 +339,7 @@ TEST_CASE("an interrupt goes to a job that runs") {
     if (std::holds_alternative<wire::ListJobs>(message.body)) {
       wire::JobSummary job;
       job.id = JobId{12};
-      job.state = "running";
+      job.status.state = gpl::JobState::running;
       peer.say(message.question, wire::JobList{{job}, true});
     }
     if (const auto* signal = std::get_if<wire::SignalTask>(&message.body)) {
@@ -363,7 +365,7 @@ TEST_CASE("an interrupt cancels a job that waits") {
     if (std::holds_alternative<wire::ListJobs>(message.body)) {
       wire::JobSummary job;
       job.id = JobId{12};
-      job.state = "queued";
+      job.status.state = gpl::JobState::queued;
       peer.say(message.question, wire::JobList{{job}, true});
     }
     if (std::holds_alternative<wire::CancelJob>(message.body)) {

@@ -93,7 +93,25 @@ TEST_CASE("a peer of another protocol is named with its version") {
   const auto session = Session::connect(place_of(folder / "sock"), silent);
   REQUIRE_FALSE(session.ok());
   CHECK(session.error().code == Code::unsupported);
-  CHECK(session.error().message.find("9.1") != std::string::npos);
+  CHECK(session.error().message == "the peer runs gpl 9.1, but this command is gpl " GPL_VERSION
+                                   ". Install gpl 9.1 here");
+}
+
+TEST_CASE("an older peer is refused with the upgrade command, and none is started in its place") {
+  const TemporaryFolder folder;
+  const FakePeer peer(folder / "sock", done, wire::Hello{1, 5, "0.4.0"});
+  auto place = place_of(folder / "sock");
+  std::string command = "'gpl init --upgrade'";
+  SUBCASE("a cluster") {}
+  SUBCASE("a private queue") {
+    command = "Run 'gpl worker restart'";
+    place.start_peer = []() -> gpl::Result<bool> { return gpl::Error{Code::io, "started"}; };
+  }
+  const auto session = Session::connect(place, silent);
+  REQUIRE_FALSE(session.ok());
+  CHECK(session.error().code == Code::unsupported);
+  CHECK(session.error().message.contains("runs gpl 0.4.0, but this command is gpl " GPL_VERSION));
+  CHECK(session.error().message.contains(command));
 }
 
 TEST_CASE("what is not answered when the connection is lost is asked again") {

@@ -15,7 +15,7 @@
 #include "gpl/client/text_table.h"
 #include "gpl/client/top_view.h"
 #include "gpl/core/text.h"
-#include "gpl/wire/status_fields.h"
+#include "gpl/wire/client_message.h"
 
 namespace gpl::client::status_screen_test {
 
@@ -32,7 +32,7 @@ Instant ago(std::int64_t count) { return now + seconds(-count); }
 wire::JobSummary make_job(std::uint64_t id, JobState state) {
   wire::JobSummary job;
   job.id = JobId{id};
-  set_state(job, state);
+  job.status.state = state;
   job.submitter_name = "ana";
   job.command = {"train"};
   job.submitted_at = ago(600);
@@ -47,7 +47,7 @@ wire::JobSummary make_job(std::uint64_t id, JobState state) {
 
 wire::PeerSummary make_peer(const std::string& name, int gpus) {
   wire::PeerSummary peer;
-  set_state(peer, wire::PeerState::up);
+  peer.state = wire::PeerState::up;
   peer.view.name = name;
   peer.up_at = ago(7200);
   peer.cpus_lent = 128;
@@ -72,7 +72,7 @@ void reserve_gpu(wire::PeerSummary& peer, int index, const std::string& holder) 
 }
 
 void disconnect(wire::PeerSummary& peer) {
-  set_state(peer, wire::PeerState::unreachable);
+  peer.state = wire::PeerState::unreachable;
   peer.view.unreachable_since = ago(120);
 }
 

@@ -22,7 +22,7 @@ wire::PeerSummary peer(const std::string& name) {
   wire::PeerSummary summary;
   summary.view.name = name;
   summary.view.reported_at = now;
-  summary.state = "up";
+  summary.state = wire::PeerState::up;
   summary.up_at = before(3 * 3600);
   summary.cpus_lent = 32;
   summary.memory_lent_bytes = 125 * gib;
@@ -45,10 +45,10 @@ DeviceHold hold(int index, const std::string& holder) {
   return held;
 }
 
-wire::JobSummary job(std::uint64_t id, const std::string& state) {
+wire::JobSummary job(std::uint64_t id, JobState state) {
   wire::JobSummary summary;
   summary.id = JobId{id};
-  summary.state = state;
+  summary.status.state = state;
   summary.submitter_name = "ana";
   summary.command = {"python", "train.py", "--lr", "0.1"};
   summary.submitted_at = before(40);
@@ -56,7 +56,7 @@ wire::JobSummary job(std::uint64_t id, const std::string& state) {
 }
 
 wire::JobSummary running(std::uint64_t id) {
-  wire::JobSummary summary = job(id, "running");
+  wire::JobSummary summary = job(id, JobState::running);
   summary.started_at = before(180);
   summary.where = {"lab2 cuda:1"};
   return summary;
@@ -167,7 +167,7 @@ TEST_CASE("a card that is cut into slices counts as these") {
 
 TEST_CASE("an unreachable peer shows no resource usage") {
   wire::PeerSummary old = peer("old");
-  old.state = "unreachable";
+  old.state = wire::PeerState::unreachable;
   old.view.unreachable_since = before(3600);
   old.view.accelerators = {card(AcceleratorKind::cuda, 0)};
   CHECK(only_peer(old) == "old   unreachable 1h  -     -       -\n");
@@ -178,7 +178,7 @@ TEST_CASE("a peer that takes nothing now says why") {
   lab1.view.closed = "available from 20:00 to 08:00";
   CHECK(only_peer(lab1) ==
         "lab1  up 3h, closed  0/32  0/125 GiB  -  (available from 20:00 to 08:00)\n");
-  lab1.state = "draining";
+  lab1.state = wire::PeerState::draining;
   lab1.view.closed = "draining";
   CHECK(only_peer(lab1).starts_with("lab1  draining  "));
 }
@@ -198,7 +198,7 @@ TEST_CASE("a running job shows where it is and since when") {
 }
 
 TEST_CASE("a job that waits shows its place and what it waits for") {
-  wire::JobSummary waiting = job(13, "queued");
+  wire::JobSummary waiting = job(13, JobState::queued);
   waiting.position = 2;
   waiting.why = "waiting for 1 cuda GPU";
   CHECK(
@@ -207,7 +207,7 @@ TEST_CASE("a job that waits shows its place and what it waits for") {
 }
 
 TEST_CASE("a held job shows how to release it") {
-  wire::JobSummary held = job(13, "held");
+  wire::JobSummary held = job(13, JobState::held);
   held.why = "held";
   CHECK(only_job(held).ends_with("  (until gpl release 13)\n"));
 }
@@ -216,14 +216,14 @@ TEST_CASE("a job whose client is gone says so while it runs") {
   wire::JobSummary left = running(12);
   left.client_gone = true;
   CHECK(only_job(left).ends_with("  (detached: gpl attach 12)\n"));
-  left.state = "ended";
+  left.status.state = JobState::ended;
   left.outcome = Exited{0};
   left.ended_at = before(60);
   CHECK(only_job(left).ends_with("python train.py --lr 0.1\n"));
 }
 
 TEST_CASE("what did not start or is lost tells the reason") {
-  wire::JobSummary lost = job(11, "ended");
+  wire::JobSummary lost = job(11, JobState::ended);
   lost.ended_at = before(60);
   lost.outcome = Lost{"its keeper died"};
   CHECK(only_job(lost) ==
@@ -240,7 +240,7 @@ TEST_CASE("a job on several peers shows these, and how many there are more") {
   CHECK(only_job(many).find("  (37/100 ended; 2 failed") != std::string::npos);
   many.where = {"a", "b", "c", "d", "e"};
   CHECK(only_job(many).find(" a, b, c +2 ") != std::string::npos);
-  many.state = "ended";
+  many.status.state = JobState::ended;
   many.outcome = Exited{3};
   many.ended_at = before(60);
   CHECK(only_job(many).find("  (2 of 100 failed") != std::string::npos);
@@ -255,7 +255,7 @@ TEST_CASE("a name stands for the command, and nothing of it can drive a terminal
 }
 
 TEST_CASE("on a terminal a command is cut, an id or a reason never") {
-  wire::JobSummary waiting = job(1'234'567, "queued");
+  wire::JobSummary waiting = job(1'234'567, JobState::queued);
   waiting.command.assign(50, "word");
   waiting.why = "waits for 2 cuda, 8 cpus, 125.0 GiB, torch on lab2";
   for (std::size_t width = 20; width < 200; ++width) {
@@ -290,7 +290,7 @@ TEST_CASE("peers are shown with their part in the consensus, where they are reac
   lab1.view.labels = {{"rack", "7"}, {"gpu", "big"}};
   wire::PeerSummary lab2 = peer("lab2");
   lab2.part = "learner";
-  lab2.state = "unreachable";
+  lab2.state = wire::PeerState::unreachable;
   lab2.view.unreachable_since = before(120);
   lab2.view.accelerators = {card(AcceleratorKind::cuda, 0)};
   CHECK(peers_text({lab1, lab2}, {now, std::nullopt}, true) ==
@@ -303,7 +303,7 @@ TEST_CASE("peers are shown with their part in the consensus, where they are reac
 
 TEST_CASE("what another machine says of itself does not steer the terminal") {
   wire::PeerSummary odd = peer("lab\x1b[1m");
-  odd.part = odd.address = odd.state = "\x1b[2J";
+  odd.part = odd.address = "\x1b[2J";
   odd.view.labels = {{"\x1b[3m", "\a"}};
   const std::string text = peers_text({odd}, {now, std::nullopt}, true);
   CHECK(text.find('\x1b') == std::string::npos);
@@ -324,7 +324,7 @@ TEST_CASE("a second peer that does not keep up is said to protect from nothing")
 
 TEST_CASE("a single job is told whole") {
   wire::JobSummary cancelled = running(12);
-  cancelled.state = "ended";
+  cancelled.status.state = JobState::ended;
   cancelled.ended_at = before(60);
   cancelled.outcome = Cancelled{SIGKILL};
   cancelled.kept_files = 2;
@@ -350,7 +350,7 @@ TEST_CASE("a single job is told whole") {
 }
 
 TEST_CASE("a single job that waits says for what") {
-  wire::JobSummary waiting = job(13, "queued");
+  wire::JobSummary waiting = job(13, JobState::queued);
   waiting.position = 2;
   waiting.why = "waiting for 1 cuda GPU";
   CHECK(

@@ -66,6 +66,13 @@ bool matches_by_definition(const std::string& glob, const std::string& name) {
 
 }  // namespace
 
+TEST_CASE("max_feature_level is refused with its line and the upgrade step") {
+  const std::string message = refusal_of("mdns = false\nmax_feature_level = 5\n").message;
+  CHECK(message.contains("gpl.toml:2"));
+  CHECK(message.contains("Remove this line"));
+  CHECK(message.contains("back up the state directory"));
+}
+
 TEST_CASE("a missing file is the default configuration") {
   const auto read = read_configuration("/nonexistent/gpl.toml");
   REQUIRE(read.ok());

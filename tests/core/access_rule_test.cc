@@ -21,9 +21,7 @@ JobDescription as_guest(JobDescription job) {
 }
 
 struct Pooled : Scene {
-  explicit Pooled(const std::vector<PeerOffer>& offers) : Scene(offers) {
-    apply(command::SetFeatureLevel{5, now()});
-  }
+  explicit Pooled(const std::vector<PeerOffer>& offers) : Scene(offers) {}
   /// The times are seconds from now.
   AccessRule rule(std::vector<std::string> people, std::int64_t from = 0, std::int64_t until = 0,
                   const std::string& device = "") const {

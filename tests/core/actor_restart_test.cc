@@ -10,8 +10,7 @@ namespace actor_restart_test {
 
 using namespace gpl::test;
 
-JobId add_actor(Cluster& cluster, OnLoss on_loss, std::uint32_t restarts, FeatureLevel level = 4) {
-  cluster.fine(command::SetFeatureLevel{level, cluster.now()});
+JobId add_actor(Cluster& cluster, OnLoss on_loss, std::uint32_t restarts) {
   JobDescription job = one_task();
   job.spec.calls.emplace();
   job.spec.call_format = CallFormat::actor;
@@ -57,8 +56,9 @@ TEST_CASE("a loss uses a restart") {
 }
 
 TEST_CASE("an actor of level 3 keeps the rule of its level") {
-  Cluster cluster;
-  const JobId job = add_actor(cluster, OnLoss::wait, 1, 3);
+  Cluster cluster(3);
+  const JobId job = add_actor(cluster, OnLoss::wait, 1);
+  cluster.cut();
   cluster.fine(cluster.report(start_actor(cluster, job), Lost{"gone"}));
   CHECK(cluster.job(job).has_ended());
 }

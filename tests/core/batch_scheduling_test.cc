@@ -7,7 +7,7 @@ namespace gpl::scheduler_test {
 namespace {
 
 struct BatchSite : Scene {
-  BatchSite() : Scene({machine(4), machine(8)}) { apply(command::SetFeatureLevel{4, now()}); }
+  BatchSite() : Scene({machine(4), machine(8)}) {}
 
   static JobDescription script(JobShape shape = Single{}, bool is_exclusive = false) {
     JobDescription job = for_cpus(1);

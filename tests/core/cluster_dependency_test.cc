@@ -53,7 +53,7 @@ TEST_CASE("how a job must have ended for another to start") {
     CAPTURE(name_of(bad));
     CHECK(!starts(After::ok, bad));
     CHECK(starts(After::any, bad));
-    CHECK(starts(After::fail, bad));
+    CHECK(starts(After::fail, bad) == !std::holds_alternative<Cancelled>(bad));
   }
 }
 
@@ -85,8 +85,8 @@ TEST_CASE("a job that can no longer begin ends at once, as one that could not be
   cluster.add(after(array_of(3), {{job1, After::ok}}));
   const Applied applied = cluster.fine(cluster.report(cluster.run(job1), Exited{1}));
   CHECK(applied.ended == std::vector{job1, job2});
-  const Outcome expected = FailedToStart{
-      0, 125, "job 1 failed, and the job was to start after it only if it ends otherwise (1:ok)"};
+  const Outcome expected =
+      FailedToStart{0, 125, "job 1 failed, so the dependency --after 1:ok can never be met"};
   CHECK(cluster.outcome(job2, TaskId{2}) == expected);
   CHECK(cluster.state.ended(job2).size() == 1);
 }
@@ -111,8 +111,8 @@ TEST_CASE("jobs that depend on one that cannot begin follow it, however many") {
   CHECK(cluster.state.placeable().empty());
 }
 
-TEST_CASE("a job that was to follow a failure starts after one that could not begin") {
-  Cluster cluster;
+TEST_CASE("at level 1, a job that follows a failure starts after one that could not begin") {
+  Cluster cluster(1);
   cluster.add(one_task());
   cluster.add(after(one_task(), {{job1, After::ok}}));
   cluster.add(after(one_task(), {{job2, After::fail}}));

@@ -117,10 +117,12 @@ TEST_CASE("a job that must not lose an attempt ends when its peer goes down") {
   CHECK(applied.ended.empty());
   CHECK(cluster.state.find_under_way(lost) == nullptr);
   CHECK(cluster.state.find_under_way(other)->cancelled == std::vector{task(1)});
-  CHECK(cluster.outcome(job1, TaskId{0}) == Outcome{Lost{"lab1 is out of reach"}});
+  CHECK(cluster.outcome(job1, TaskId{0}) == Outcome{Lost{"lab1 became unreachable"}});
   CHECK(cluster.outcome(job1, TaskId{2}) == Outcome{Exited{0}});
   CHECK(cluster.outcome(job1, TaskId{4}) ==
-        Outcome{FailedToStart{0, 125, "not begun: lab1 is out of reach (on-loss is fail)"}});
+        Outcome{FailedToStart{
+            0, 125,
+            "another task was lost (lab1 became unreachable), and the job has --on-loss fail"}});
   CHECK(applied.ended.empty());
   CHECK(cluster.refused(cluster.report(lost, Exited{0})).code == Code::not_found);
   CHECK(cluster.fine(cluster.report(other, Cancelled{})).ended == std::vector{job1});
@@ -134,7 +136,7 @@ TEST_CASE("all of its attempts on the peer are lost, and retries do not bring th
   cluster.run(job1, tasks(0, 1));
   CHECK(cluster.fine(command::PeerDown{lab1, cluster.now()}).ended == std::vector{job1});
   REQUIRE(cluster.state.ended(job1).size() == 1);
-  CHECK(cluster.outcome(job1) == Outcome{Lost{"lab1 is out of reach"}});
+  CHECK(cluster.outcome(job1) == Outcome{Lost{"lab1 became unreachable"}});
 }
 
 TEST_CASE("a cancelled attempt whose peer goes down has ended, and fails no job") {
@@ -188,7 +190,8 @@ TEST_CASE("a peer that is given up is gone, and every attempt there lost") {
     CHECK(cluster.state.find_peer(lab1) == nullptr);
     CHECK(cluster.state.placed_on(lab1).empty());
     CHECK(cluster.job(job1).has_ended() == (what != OnLoss::retry));
-    if (what != OnLoss::retry) CHECK(cluster.outcome(job1) == Outcome{Lost{"lab1 was given up"}});
+    if (what != OnLoss::retry)
+      CHECK(cluster.outcome(job1) == Outcome{Lost{"lab1 was removed from the cluster"}});
     CHECK(cluster.refused(cluster.report(attempt, Exited{0})).code == Code::not_found);
   }
 }
@@ -217,7 +220,7 @@ TEST_CASE("the feature level goes up to what this version knows, and never down"
   CHECK(std::get<StateCounters>(cluster.state.freeze().part(0)).feature_level == 1);
   cluster.idle(command::SetFeatureLevel{1, cluster.now()});
   CHECK(cluster.refused(command::SetFeatureLevel{0, cluster.now()}).code == Code::invalid);
-  CHECK(cluster.refused(command::SetFeatureLevel{newest_feature_level + 1, cluster.now()}).code ==
+  CHECK(cluster.refused(command::SetFeatureLevel{current_level + 1, cluster.now()}).code ==
         Code::unsupported);
 }
 

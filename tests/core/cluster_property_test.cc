@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "effort.h"
+#include "gpl/migrate/replay_rules.h"
 #include "state_checks.h"
 #include "state_history.h"
 
@@ -25,9 +26,9 @@ struct Counted {
   int overlaps = 0;
   int ended = 0;
 };
-Counted run_history(std::uint64_t seed, int commands, FeatureLevel level = first_feature_level) {
-  ClusterState state;
-  ClusterState twin;
+Counted run_history(std::uint64_t seed, int commands, std::uint32_t level = 1) {
+  ClusterState state(migrate::rules_of_level);
+  ClusterState twin(migrate::rules_of_level);
   for (ClusterState* each : {&state, &twin}) each->apply(command::SetFeatureLevel{level, {}});
   History history(seed);
   Counted counted;
@@ -62,8 +63,7 @@ TEST_CASE("whatever is applied, the state is sound, and what is refused changes 
 }
 
 TEST_CASE("the audit accepts every state that services reach") {
-  for (std::uint64_t seed = 0; seed < 20 * effort(); ++seed)
-    run_history(seed, 200, Service::added_in);
+  for (std::uint64_t seed = 0; seed < 20 * effort(); ++seed) run_history(seed, 200, current_level);
 }
 
 TEST_CASE("a gang with a node that waits and one under way is not placeable") {

@@ -165,7 +165,7 @@ TEST_CASE("parts without counters, or with two sets of them, are no state") {
 
 TEST_CASE("a state of a newer gpl is told apart from a damaged one") {
   std::vector<StatePart> parts = small_state();
-  std::get<StateCounters>(parts.front()).feature_level = newest_feature_level + 1;
+  std::get<StateCounters>(parts.front()).feature_level = current_level + 1;
   const auto restored = ClusterState::restore(parts);
   REQUIRE(!restored.ok());
   CHECK(restored.error().code == Code::unsupported);
@@ -199,8 +199,6 @@ TEST_CASE("jobs that cannot be are refused") {
         "job 1 has no description");
   CHECK(with_description(0, [](JobDescription& job) { job.spec.command.clear(); }) ==
         "job 1: no command to run");
-  CHECK(with_description(0, [](JobDescription& job) { job = as_service(job, "llm", 2); }) ==
-        "job 1 is above the feature level");
   CHECK(with_job(1, [](JobRecord& job) { job.request.low = 1; }) ==
         "job 2 has the same request ID as another job");
   CHECK(with_job(0, [](JobRecord& job) { job.overlaps = {TaskId{10}}; }) ==
@@ -304,7 +302,7 @@ TEST_CASE("two placings of one device, or of one task, are refused") {
 }
 
 TEST_CASE("more placings than an array may have at a time are refused") {
-  Cluster cluster;
+  Cluster cluster(3);  // later, a limit can be lowered while tasks run
   cluster.add(array_of(3));
   cluster.run(job1, task(0));
   cluster.run(job1, task(1));

@@ -63,16 +63,6 @@ TEST_CASE("a description that is not valid is refused") {
         Error{Code::invalid, "no command to run"});
 }
 
-TEST_CASE("services are refused at feature level 1") {
-  Cluster cluster;
-  for (const JobShape& shape : {JobShape(Service{1})}) {
-    JobDescription job = one_task();
-    job.shape = shape;
-    CHECK(cluster.refused(cluster.submit(job)) ==
-          Error{Code::unsupported, "'submit' is above the cluster's feature level, 1"});
-  }
-}
-
 TEST_CASE("placings that come with a submit are applied") {
   Cluster cluster;
   const Applied applied = cluster.fine(cluster.submit(

@@ -68,22 +68,4 @@ TEST_CASE("every command keeps its number in the log") {
     CHECK(name_of(all[number]) == names[number]);
 }
 
-TEST_CASE("the commands from copy records on need feature level 3 or later") {
-  for (const Command& command : all) {
-    CAPTURE(name_of(command));
-    CHECK(feature_level_of(command) ==
-          (command.index() >= Command(command::FreeResources{}).index() ? 5
-           : command.index() >= Command(command::PlaceAhead{}).index()  ? 4
-           : command.index() >= Command(command::Copied{}).index()      ? 3
-                                                                        : 1));
-  }
-  command::Submit submit;
-  submit.job.shape = Array{};
-  CHECK(feature_level_of(Command(submit)) == 1);
-  submit.job.shape = Gang{};
-  CHECK(feature_level_of(Command(submit)) == 1);
-  submit.job.shape = Service{};
-  CHECK(feature_level_of(Command(submit)) == 3);
-}
-
 }  // TEST_SUITE("command")

@@ -23,10 +23,9 @@ using PeerList = std::vector<PeerId>;
 
 /// Four peers, all linked. Job 1 was submitted through lab1.
 struct Planning : Cluster {
-  explicit Planning(FeatureLevel level = repair_level) {
+  Planning() {
     fine(up(third));
     fine(up(fourth));
-    fine(command::SetFeatureLevel{level, now()});
     JobDescription description = one_task();
     description.retries = 1;
     fine(command::Submit{{7, 7}, {"", lab1, 0}, description, {}, now()});
@@ -77,17 +76,15 @@ TEST_CASE("a first copy is not offered to a peer that is leaving") {
   CHECK(first_copy_candidates(planning.state, {lab2, fourth, third}) == PeerList{fourth, third});
 }
 
-TEST_CASE("a lost holder is replaced from the remaining copy, but only from level 4") {
-  for (const FeatureLevel level : {3U, 4U}) {
-    Planning cluster(level);
-    cluster.finish_on(lab2);
-    CHECK(cluster.fetchers(CopyKind::output) == PeerList{lab1});
-    CHECK(cluster.report(lab1, CopyKind::output, Holding::whole) == 1);
-    CHECK(cluster.fetchers(CopyKind::output).empty());
-    CHECK(cluster.report(third, CopyKind::output, Holding::whole) == 0);
-    cluster.fine(command::PeerForgotten{lab2, cluster.now()});
-    CHECK(cluster.fetchers(CopyKind::output).size() == (level == 4 ? 1 : 0));
-  }
+TEST_CASE("a lost holder is replaced from the remaining copy") {
+  Planning cluster;
+  cluster.finish_on(lab2);
+  CHECK(cluster.fetchers(CopyKind::output) == PeerList{lab1});
+  CHECK(cluster.report(lab1, CopyKind::output, Holding::whole) == 1);
+  CHECK(cluster.fetchers(CopyKind::output).empty());
+  CHECK(cluster.report(third, CopyKind::output, Holding::whole) == 0);
+  cluster.fine(command::PeerForgotten{lab2, cluster.now()});
+  CHECK(cluster.fetchers(CopyKind::output).size() == 1);
 }
 
 TEST_CASE("an absent holder is replaced only after a while") {

@@ -15,8 +15,7 @@ struct SavingScene : Scene {
   Worker worker{{}, PeerId{1}, 1};
   std::size_t starts = 0;
 
-  explicit SavingScene(FeatureLevel level = newest_feature_level) {
-    apply(command::SetFeatureLevel{level, now()});
+  SavingScene() {
     add(machine(1, {24}));
     worker.keeper_listed("life");
     worker.offers(state.find_peer(PeerId{1})->offer);
@@ -65,13 +64,6 @@ TEST_CASE("the card is free before the outcome, for at most two unsaved attempts
   CHECK(scene.state.outcome_of(JobId{1}, {}) == Outcome{Exited{0}});
   CHECK(scene.state.find_job(JobId{1})->setups->at(0).gpus.size() == 1);
   CHECK(!scene.waits(JobId{4}));
-}
-
-TEST_CASE("the card stays held below level 5") {
-  SavingScene scene(4);
-  const JobId job = scene.submit(for_cards(1));
-  scene.exit_unsaved(job);
-  CHECK(scene.claims(job).size() == 1);
 }
 
 TEST_CASE("a card on which a task has failed gets no other before the outcome") {

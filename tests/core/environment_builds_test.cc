@@ -15,9 +15,7 @@ JobDescription locked(JobDescription job) {
 }
 
 struct Lab : Scene {
-  explicit Lab(const std::vector<PeerOffer>& offers) : Scene(offers) {
-    apply(command::SetFeatureLevel{4, now()});
-  }
+  explicit Lab(const std::vector<PeerOffer>& offers) : Scene(offers) {}
   const JobRecord& record(JobId job) const { return *state.find_job(job); }
   std::size_t assigned(JobId job) {
     pass();
@@ -68,7 +66,6 @@ TEST_CASE("a job without a lock file also ends if its only suitable machine keep
 
 TEST_CASE("a build takes a card only when the last task of a batch has left it") {
   Lab lab({machine(4, {8})});
-  lab.apply(command::SetFeatureLevel{5, lab.now()});
   const JobId job = lab.submit(locked(array_of(2, for_cards(1))));
   REQUIRE(lab.assigned(job) == 1);
   const PlacedTasks first = *lab.state.find_placed(lab.state.placed_of(job).front());

@@ -115,7 +115,6 @@ TEST_CASE("an estimate backfills a job only if it ends before the large job star
 
 TEST_CASE("an estimate allows for a requested grace period, and for one that is being used") {
   Explained scene({machine(8, {24})});
-  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
   JobDescription job = with_limit(seconds(100), for_cards(1));
   scene.run(job, PeerId{1}, a_card());
   job.spec.stop->emplace().grace = seconds(60);
@@ -168,7 +167,6 @@ TEST_CASE("a GPU job that lacks only a CPU is listed as waiting for that") {
 
 TEST_CASE("parents that hold the GPUs for each other's children are named") {
   Explained scene({machine(8, {24, 24})});
-  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
   JobDescription first = for_cards(1);
   JobDescription second = first;
   first.parent = scene.run(for_cards(1), PeerId{1}, a_card(0));
@@ -181,7 +179,6 @@ TEST_CASE("parents that hold the GPUs for each other's children are named") {
 
 TEST_CASE("parents are not named if one of their children will start") {
   Explained scene({machine(8, {24, 24, 24})});
-  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
   JobDescription large = for_cards(2);
   JobDescription small = for_cards(1);
   large.parent = scene.run(for_cards(1), PeerId{1}, a_card(0));
@@ -193,7 +190,6 @@ TEST_CASE("parents are not named if one of their children will start") {
 
 TEST_CASE("an array is named once it has a queued child for each running task") {
   Explained scene({machine(8, {24, 24})});
-  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
   JobDescription nested = for_cards(1);
   nested.parent = scene.submit(array_of(2, for_cards(1)));
   scene.pass();
@@ -205,7 +201,6 @@ TEST_CASE("an array is named once it has a queued child for each running task") 
 
 TEST_CASE("the longest wait includes the running job's own grace period") {
   Explained scene({machine(8, {24})});
-  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
   JobDescription slow = with_limit(seconds(60), for_cards(1));
   slow.spec.stop->emplace().grace = seconds(600);
   scene.run(slow, PeerId{1}, a_card());
@@ -214,7 +209,6 @@ TEST_CASE("the longest wait includes the running job's own grace period") {
 
 TEST_CASE("a parent is named only while no other machine could run its child") {
   Explained scene({machine(8, {24})});
-  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
   JobDescription nested = for_cards(1);
   nested.parent = scene.run(for_cards(1), PeerId{1}, a_card());
   const JobId child = scene.submit(nested);
@@ -260,7 +254,6 @@ TEST_CASE("a job that runs is told where and since when") {
 
 TEST_CASE("an assigned job names the holder that has since locked its card") {
   Explained scene;
-  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
   PeerOffer offer = machine(8, {24, 24, 24});
   const PeerId peer = scene.add(offer);
   const JobId job = scene.submit(for_cards(1));
@@ -354,7 +347,6 @@ TEST_CASE("a new job asks for a processor even if it does not say so") {
 
 TEST_CASE("an array with several running tasks is not said to block its child") {
   Explained scene({machine(8, {24, 24})});
-  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
   JobDescription nested = for_cards(1);
   nested.parent = scene.submit(array_of(2, for_cards(1)));
   REQUIRE(scene.pass().places.size() == 2);

@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "gpl/core/explain.h"
+#include "gpl/migrate/replay_rules.h"
 #include "scheduler_scene.h"
 
 namespace gpl::scheduler_test::fair_share {
@@ -28,9 +29,7 @@ JobDescription served(JobDescription job) {
 }
 
 struct Lab : Scene {
-  explicit Lab(const std::vector<PeerOffer>& offers) : Scene(offers) {
-    apply(command::SetFeatureLevel{3, now()});
-  }
+  explicit Lab(const std::vector<PeerOffer>& offers) : Scene(offers) {}
   void set(const std::string& person, const QuotaSettings& settings) {
     apply(command::SetQuota{{person, settings}, now()});
   }
@@ -144,10 +143,11 @@ TEST_CASE("a wrong clock neither charges nor erases usage") {
 }
 
 TEST_CASE("accounts are stored only from level 3 on") {
-  Scene scene({machine(4)});
+  Scene scene;
+  scene.state = ClusterState(migrate::rules_of_level);
+  scene.add(machine(4));
   scene.end(scene.run_on_cpus(1, PeerId{1}));
   CHECK(scene.state.accounts().freeze().empty());
-  CHECK(scene.state.apply(command::SetQuota{{"ana", {.gpus = 1}}, scene.now()}).refused);
 }
 
 TEST_CASE("the state machine refuses invalid quotas, and so does a snapshot") {

@@ -22,7 +22,6 @@ struct GangArrayScene : Scene {
 
   explicit GangArrayScene(const JobDescription& asked)
       : Scene({machine(2), machine(2), machine(2)}) {
-    apply(command::SetFeatureLevel{5, now()});
     job = submit(asked);
     pass();
   }
@@ -51,12 +50,6 @@ struct GangArrayScene : Scene {
 };
 
 }  // namespace
-
-TEST_CASE("an array of gangs needs level 5") {
-  Scene scene;
-  scene.apply(command::SetFeatureLevel{4, scene.now()});
-  CHECK(scene.state.apply(command::Submit{{0, 1}, {}, pairs_of_nodes(2), {}, scene.now()}).refused);
-}
 
 TEST_CASE("the limit of an array counts gangs, until their last node has ended") {
   GangArrayScene scene(pairs_of_nodes(3, 2));

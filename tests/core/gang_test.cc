@@ -137,7 +137,7 @@ TEST_CASE("a gang that a peer has refused waits for busy ones, which are kept fo
     report.ends.front().refusal = refusal;
     scene.apply(report);
     end_next(scene, job, Cancelled{});
-    scene.now_ms += 1000;
+    scene.now_ms += 500;  // within the pause after a refusal
     scene.submit(array_of(5, for_cpus(1)));
     scene.pass();
     scene.end(busy);

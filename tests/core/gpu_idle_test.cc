@@ -25,7 +25,6 @@ JobDescription on_two_nodes(JobDescription job) {
 struct Lab : Scene {
   explicit Lab(const std::vector<PeerOffer>& offers, std::optional<Duration> worker_limit = {})
       : Scene(offers) {
-    apply(command::SetFeatureLevel{4, now()});
     for (const PeerId peer : state.peers()) {
       watches.emplace_back(peer, worker_limit);
       loads.push_back({{"cuda:0", 0}, {"cuda:1", 2}});

@@ -29,7 +29,7 @@ TEST_CASE("retention follows --keep, but is at least a week for output files") {
 }
 
 TEST_CASE("from level 5 on, the summary of an ended call says whether it was spawned") {
-  Cluster cluster;
+  Cluster cluster(4);
   const auto ended_call = [&](const std::string& output) {
     JobDescription call = one_task();
     call.spec.calls = "";
@@ -38,11 +38,10 @@ TEST_CASE("from level 5 on, the summary of an ended call says whether it was spa
     cluster.fine(command::Cancel{job, std::nullopt, cluster.now()});
     return *cluster.state.find_job(job);
   };
-  cluster.fine(command::SetFeatureLevel{4, cluster.now()});
   const JobRecord old = ended_call(".gpl/values/result");
   CHECK(old.description->spec.outputs.empty());
   CHECK_FALSE(is_attached_call(old));
-  cluster.fine(command::SetFeatureLevel{5, cluster.now()});
+  cluster.cut();
   CHECK(output_kind(ended_call(".gpl/values/result")) == ItemKind::spawned_value);
   CHECK(is_attached_call(ended_call("model.pt")));
 }

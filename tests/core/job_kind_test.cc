@@ -2,7 +2,6 @@
 
 #include <doctest/doctest.h>
 
-#include "gpl/core/upgrade.h"
 #include "scheduler_scene.h"
 
 TEST_SUITE("job kind") {
@@ -10,14 +9,12 @@ TEST_SUITE("job kind") {
 using namespace gpl;
 using namespace gpl::scheduler_test;
 
-TEST_CASE("exactly the refusals name an alternative, and exactly the additions a level") {
+TEST_CASE("exactly the refusals name an alternative") {
   using Effect = KindRule::Effect;
   for (const KindRule& rule : kind_rules) {
     CAPTURE(format_trait(rule.trait));
     CHECK(rule.instead.empty() !=
           (rule.effect == Effect::refused || rule.effect == Effect::no_option));
-    CHECK((rule.level > first_feature_level) ==
-          (rule.effect == Effect::added || rule.effect == Effect::repaired));
   }
 }
 
@@ -36,18 +33,8 @@ TEST_CASE("the state machine refuses what the table refuses") {
   CHECK(applied.refused->message.starts_with("--stage cannot be combined with --no-stage. Remove"));
 }
 
-TEST_CASE("a call with a checkpoint needs level 5, but an older log may contain one") {
-  Scene scene({machine(1)});
-  JobDescription job = for_cpus(1);
-  job.spec.calls.emplace();
-  job.checkpoint.emplace().folder = "saved";
-  CHECK(required_level(job) == 5);
-  CHECK(scene.submit(job) == JobId{1});
-}
-
 TEST_CASE("a snapshot can be restored after the end of a session from an array's task") {
   Scene scene({machine(1)});
-  scene.apply(command::SetFeatureLevel{4, scene.now()});
   JobDescription job = array_of(1, for_cpus(1));
   job.spec.is_session = true;
   job.spec.port = std::optional(JobPort{});

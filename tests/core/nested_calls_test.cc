@@ -14,10 +14,8 @@ using namespace gpl::scheduler_test;
 struct CallScene : Scene {
   explicit CallScene(const std::vector<PeerOffer>& offers) {
     for (PeerOffer offer : offers) {
-      offer.feature_level = newest_feature_level;
       add(std::move(offer));
     }
-    apply(command::SetFeatureLevel{4, now()});
   }
   JobId call(JobDescription job, JobId parent = {}, TaskId task = {}) {
     job.spec.calls.emplace();

@@ -13,15 +13,9 @@ namespace gpl::test::stored_outcomes {
 TEST_SUITE("outcome text") {
 namespace {
 
-Cluster cluster_at(FeatureLevel level) {
-  Cluster cluster;
-  cluster.fine(command::SetFeatureLevel{level, cluster.now()});
-  return cluster;
-}
-
 /// The outcome of a task of a two-task array with --on-loss fail. Only task 0 was assigned.
-Outcome after_peer_down(FeatureLevel level, TaskId which) {
-  Cluster cluster = cluster_at(level);
+Outcome after_peer_down(std::uint32_t level, TaskId which) {
+  Cluster cluster(level);
   JobDescription job = array_of(2);
   job.on_loss = OnLoss::fail;
   cluster.run(cluster.add(job));
@@ -29,15 +23,15 @@ Outcome after_peer_down(FeatureLevel level, TaskId which) {
   return cluster.outcome(job1, which);
 }
 
-Outcome after_peer_removed(FeatureLevel level) {
-  Cluster cluster = cluster_at(level);
+Outcome after_peer_removed(std::uint32_t level) {
+  Cluster cluster(level);
   cluster.run(one_task());
   cluster.fine(command::PeerForgotten{lab1, cluster.now()});
   return cluster.outcome(job1);
 }
 
-Outcome after_dependency(FeatureLevel level, After condition, int exit_code) {
-  Cluster cluster = cluster_at(level);
+Outcome after_dependency(std::uint32_t level, After condition, int exit_code) {
+  Cluster cluster(level);
   cluster.add(one_task());
   cluster.add(after(one_task(), {{job1, condition}}));
   cluster.end(job1, Exited{exit_code});
@@ -74,8 +68,9 @@ TEST_CASE("a state at level 3 stores the reworded messages") {
 }
 
 TEST_CASE("the message for an expired lease depends on the feature level") {
-  CHECK(outcome_text::lease_expired(1) == "its lease is over");
-  CHECK(outcome_text::lease_expired(3) == "its peer was unreachable until the lease expired");
+  CHECK(outcome_text::lease_expired(migrate::rules_of_level(1)) == "its lease is over");
+  CHECK(outcome_text::lease_expired(migrate::rules_of_level(3)) ==
+        "its peer was unreachable until the lease expired");
 }
 
 }  // TEST_SUITE("outcome text")

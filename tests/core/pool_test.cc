@@ -22,7 +22,6 @@ JobDescription gang_of(std::uint32_t nodes) {
 /// A coordinator that drives pool 1: up to 4 workers of 4 CPUs and 2 GPUs, for an hour each.
 struct Site : Scene {
   explicit Site(std::uint32_t min = 0) {
-    apply(command::SetFeatureLevel{3, now()});
     add(machine(0));
     add_pool(1, "gpu", 2, min);
   }
@@ -106,7 +105,6 @@ TEST_CASE("a pool requests nothing for a job that could not start there") {
 
 TEST_CASE("a new pool requests a worker for each exclusive task, and none for a node list") {
   Site site;
-  site.apply(command::SetFeatureLevel{4, site.now()});
   JobDescription job = array_of(3, for_cpus(1));
   job.requirement.is_exclusive = true;
   site.submit(job);

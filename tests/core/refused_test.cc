@@ -40,7 +40,6 @@ TEST_CASE("a job that one peer cannot begin is placed on another, and has lost n
 
 TEST_CASE("a job whose program one peer lacks waits for another that has paused it") {
   Refusing scene({machine(4), machine(4)});
-  scene.apply(command::SetFeatureLevel{5, scene.now()});
   const JobId job = scene.submit(for_cpus(1));
   scene.pass();
   const Fence fence = first_attempt(scene.state, scene.state.placed_of(job).front());
@@ -65,10 +64,9 @@ TEST_CASE("what the only peer cannot begin now waits, says so, and is tried agai
   scene.refuse(job, Refusal::not_now);
   const Scheduler::Pass pass = scene.pass();
   CHECK(scene.waits(job));
-  CHECK(pass.again_at == scene.now() + seconds(30));
+  CHECK(pass.again_at == scene.now() + seconds(1));
   CHECK(explain_job(scene.state, job, scene.now()).explanation.headline ==
-        "waiting: lab1 could not start it (full disk, busy GPU or no free processes). "
-        "Retrying in 30s");
+        "waiting: lab1 could not start it (no space). Retrying in 1s");
   // Others that ask for no more are not kept from it.
   const JobId other = scene.submit(for_cpus(1));
   scene.pass();
@@ -78,9 +76,8 @@ TEST_CASE("what the only peer cannot begin now waits, says so, and is tried agai
   CHECK(scene.where(job) == Names{"lab1"});
 }
 
-TEST_CASE("from level 3 on, the pause after a refusal starts short, doubles, and has a cause") {
+TEST_CASE("the pause after a refusal starts short, doubles, and has a cause") {
   Refusing scene({machine(4)});
-  scene.apply(command::SetFeatureLevel{3, scene.now()});
   const JobId job = scene.submit(for_cpus(1));
   for (const std::int64_t pause : {1, 2, 4, 8, 16, 30, 30}) {
     scene.pass();

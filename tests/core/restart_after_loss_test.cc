@@ -14,7 +14,6 @@ const Lost gone{"its machine was restarted", true};
 const Lost unknown{"its keeper was killed"};
 
 JobId add_restarting(Cluster& cluster, JobShape shape = Single{}) {
-  cluster.fine(command::SetFeatureLevel{3, cluster.now()});
   JobDescription job = one_task();
   job.on_loss = OnLoss::restart;
   job.shape = std::move(shape);

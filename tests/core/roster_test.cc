@@ -19,9 +19,7 @@ namespace {
 PublicKey bytes_32(char letter) { return PublicKey(public_key_bytes, letter); }
 
 struct RosterScene : Scene {
-  RosterScene() : Scene({machine(1), machine(1)}) {
-    apply(command::SetFeatureLevel{command::ChangeRoster::added_in, now()});
-  }
+  RosterScene() : Scene({machine(1), machine(1)}) {}
 
   /// Returns the refusal, or "". The state then goes through a snapshot.
   std::string change(RosterChange what, const std::string& by = "root@lab1",
@@ -101,7 +99,6 @@ TEST_CASE_FIXTURE(RosterScene, "a worker reports only on itself and stores no co
     const Fence attempt = first_attempt(state, state.placed_of(job).front());
     for (const Command& command : std::vector<Command>{
              command::Start{attempt, now()}, report_of(attempt, Exited{0}, now()),
-             command::Checkpoint{attempt, "", "", {}, now()},
              command::SetReadiness{attempt, {}, now()}, command::PeerUp{peer, "", "", {}, now()},
              command::Cancel{job, TaskRange{}, now()}}) {
       CAPTURE(name_of(command));
@@ -132,7 +129,7 @@ TEST_CASE_FIXTURE(RosterScene, "a worker expects no job that is not assigned to 
   CHECK(likely_next_jobs(state, worker, now()).empty());
 }
 
-TEST_CASE_FIXTURE(RosterScene, "a worker cannot add a tree to its job's checkpoints at level 4") {
+TEST_CASE_FIXTURE(RosterScene, "a worker cannot add a tree to its job's checkpoints") {
   const PeerId worker{2};
   join('w', "lab2", MemberRole::worker, worker);
   JobDescription job;
@@ -142,15 +139,13 @@ TEST_CASE_FIXTURE(RosterScene, "a worker cannot add a tree to its job's checkpoi
       *state.apply(command::Submit{{7, 7}, {}, job, {{{}, worker, {1, 0, {}, ""}}}, now()}).job;
   const command::Checkpoint saved{
       first_attempt(state, state.placed_of(id).front()), bytes_32('t'), "", {worker}, now()};
-  CHECK(check_worker_command(state, worker, saved).ok());
-  apply(command::SetFeatureLevel{checkpoint_proof_level, now()});
   CHECK_FALSE(check_worker_command(state, worker, saved).ok());
   apply(saved);
   CHECK(check_worker_command(state, worker, saved).ok());
+  CHECK_FALSE(check_worker_command(state, PeerId{1}, saved).ok());
 }
 
 TEST_CASE_FIXTURE(RosterScene, "only one of two concurrent log keys is added") {
-  apply(command::SetFeatureLevel{roster_change::AddLogKey::added_in, now()});
   const auto key = [](char name, char reader) {
     return LogKey{bytes_32(name), {{bytes_32(reader), "box"}}};
   };

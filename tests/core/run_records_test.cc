@@ -7,7 +7,6 @@ namespace gpl::test {
 TEST_SUITE("run records") {
 TEST_CASE("a retried task has the GPU of its latest attempt, also after a snapshot") {
   Cluster cluster;
-  cluster.fine(command::SetFeatureLevel{4, cluster.now()});
   JobDescription description = array_of(3);
   description.retries = 1;
   const JobId job = cluster.add(description);
@@ -26,7 +25,6 @@ TEST_CASE("a retried task has the GPU of its latest attempt, also after a snapsh
 
 TEST_CASE("a snapshot keeps the history limits and each submitter's package list") {
   Cluster cluster;
-  cluster.fine(command::SetFeatureLevel{4, cluster.now()});
   cluster.refused(command::SetHistoryLimits{seconds(1), {}, cluster.now()});
   cluster.fine(command::SetHistoryLimits{{}, 5000, cluster.now()});
   command::Submit submit = cluster.submit(one_task());

@@ -209,7 +209,6 @@ TEST_CASE("a reservation leaves a job that does not end, and then stays until it
 
 TEST_CASE("preemptible jobs use reserved cards until the holder can start") {
   Scene scene;
-  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
   scene.add(machine(8, {24, 24, 24}));
   const JobId running = scene.submit(with_limit(seconds(60), for_cards(1)));
   const JobId large = scene.submit(for_cards(3));
@@ -238,7 +237,6 @@ TEST_CASE("preemptible jobs use reserved cards until the holder can start") {
 TEST_CASE("a preemptible job that is slow to stop stays off reserved cards") {
   for (const int grace : {60, 61}) {
     Scene scene;
-    scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
     scene.add(machine(8, {24, 24}));
     scene.submit(for_cards(1));
     scene.submit(for_cards(2));
@@ -254,7 +252,6 @@ TEST_CASE("a preemptible job that is slow to stop stays off reserved cards") {
 TEST_CASE("a job uses reserved cards only if its grace period ends in time too") {
   for (const int grace : {90, 91}) {
     Scene scene;
-    scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
     scene.add(machine(8, {24, 24}));
     JobDescription first = with_limit(seconds(60), for_cards(1));
     first.spec.stop->emplace().grace = seconds(60);
@@ -272,7 +269,6 @@ TEST_CASE("a job uses reserved cards only if its grace period ends in time too")
 
 TEST_CASE("a holder with data on the worker admits the first preemptible job") {
   Scene scene;
-  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
   PeerOffer offer = machine(8, {24, 24});
   const PeerId peer = scene.add(offer);
   scene.submit(for_cards(1));
@@ -295,7 +291,6 @@ TEST_CASE("a holder with data on the worker admits the first preemptible job") {
 
 TEST_CASE("a job that ends in time preempts a job on reserved cards") {
   Scene scene;
-  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
   scene.add(machine(8, {24, 24}));
   const JobId running = scene.submit(with_limit(seconds(3600), for_cards(1)));
   scene.submit(for_cards(2));
@@ -312,7 +307,6 @@ TEST_CASE("a job that ends in time preempts a job on reserved cards") {
 
 TEST_CASE("a job collects cards beside a recent lock of another cluster, but not an old one") {
   Scene scene;
-  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
   PeerOffer offer = machine(8, {24, 24});
   offer.accelerators[0].foreign_holds->emplace_back().since = scene.now();
   scene.add(offer);
@@ -327,7 +321,6 @@ TEST_CASE("a session without a limit idles neither a card nor its owner's cap") 
   for (const bool has_cap : {false, true})
     for (const bool has_limit : {false, true}) {
       Scene scene;
-      scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
       scene.add(machine(8, {24, 24}));
       if (has_cap) scene.apply(command::SetQuota{{std::nullopt, {.gpus = 2}}, scene.now()});
       JobDescription session = for_cards(1);
@@ -346,7 +339,6 @@ TEST_CASE("a session without a limit idles neither a card nor its owner's cap") 
 
 TEST_CASE("a job reserves the machine with its data, not one that it could clear at once") {
   Scene scene;
-  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
   PeerOffer offer = machine(8, {24, 24});
   const PeerId lacking = scene.add(offer);
   JobDescription filler = for_cards(2);

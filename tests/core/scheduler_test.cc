@@ -18,7 +18,6 @@ TEST_CASE("a job that says nothing of processors asks for one in a cluster") {
 
 TEST_CASE("a job gets at least its lowest number, and a refused one takes none") {
   Scene scene({machine(2)});
-  scene.apply(command::SetFeatureLevel{newest_feature_level, scene.now()});
   const auto submit = [&](std::uint64_t lowest) {
     command::Submit command{{1, lowest}, {}, for_cpus(1), {}, scene.now()};
     command.lowest_id = JobId{lowest};

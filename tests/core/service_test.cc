@@ -28,9 +28,7 @@ JobDescription llm_user() {
 
 /// Each peer has one GPU. Every scheduler pass is followed by a snapshot round trip.
 struct Services : Scene {
-  explicit Services(std::size_t count = 1) : Scene(std::vector(count, machine(4, {8}))) {
-    apply(command::SetFeatureLevel{Service::added_in, now()});
-  }
+  explicit Services(std::size_t count = 1) : Scene(std::vector(count, machine(4, {8}))) {}
   void schedule() {
     pass();
     test::check_all(state);

@@ -9,6 +9,7 @@
 
 #include "attempts.h"
 #include "gpl/core/cluster_state.h"
+#include "gpl/migrate/replay_rules.h"
 
 namespace gpl::test {
 
@@ -90,6 +91,13 @@ class Cluster {
     fine(up(lab1));
     fine(up(lab2));
   }
+  /// Replays the log of an earlier release, which has reached this level.
+  explicit Cluster(std::uint32_t level) : state(migrate::rules_of_level) {
+    state.apply(command::SetFeatureLevel{level, now()});
+    fine(up(lab1));
+    fine(up(lab2));
+  }
+  void cut() { fine(command::SetFeatureLevel{current_level, now()}); }
 
   Instant now() { return Instant{++now_ms_}; }
 

@@ -22,8 +22,7 @@ class History {
 
   Command next(const ClusterState& state) {
     now_ms_ += static_cast<std::int64_t>(prng_.below(5));
-    if (state.feature_level() >= Service::added_in && prng_.one_in(3))
-      return service_command(state);
+    if (state.is_past_cut() && prng_.one_in(3)) return service_command(state);
     switch (prng_.below(16)) {
       case 0:
       case 1:
@@ -190,7 +189,7 @@ class History {
     first.tasks.last.value += prng_.below(3);
     first.refusal = static_cast<TasksEnd::Refusal>(prng_.one_in(4) ? prng_.below(3) : 0);
     first.began = prng_.one_in(2);
-    if (state.feature_level() >= 3) first.results = TaskResults{prng_.one_in(2), prng_.one_in(2)};
+    if (state.is_past_cut()) first.results = TaskResults{prng_.one_in(2), prng_.one_in(2)};
     if (prng_.one_in(3)) {
       const std::uint64_t next = first.tasks.last.value + prng_.between(1, 3);
       report.ends.push_back({tasks(next, next + prng_.below(3)), some_outcome()});
@@ -264,7 +263,7 @@ class History {
                            now()};
   }
   Command rare(const ClusterState& state) {
-    if (state.feature_level() >= 3 && prng_.one_in(3)) return copied(state);
+    if (state.is_past_cut() && prng_.one_in(3)) return copied(state);
     switch (prng_.below(6)) {
       case 0:
         if (prng_.one_in(2)) return command::GiveUpPeer{some_peer(), now()};
@@ -275,8 +274,8 @@ class History {
       case 2:
         return command::SetEpoch{state.epoch() + prng_.below(2), now()};
       case 3:
-        return command::SetFeatureLevel{
-            static_cast<std::uint32_t>(prng_.below(newest_feature_level + 3)), now()};
+        return command::SetFeatureLevel{static_cast<std::uint32_t>(prng_.below(current_level + 3)),
+                                        now()};
       case 4:
         return command::PlaceGang{some_job(state), {{some_peer(), {}}, {some_peer(), {}}}, now()};
       default:

@@ -44,7 +44,6 @@ PeerOffer with_two_pairs() {
 
 struct LiveScene : Scene {
   explicit LiveScene(const std::vector<PeerOffer>& offers) {
-    apply(command::SetFeatureLevel{4, now()});
     for (const PeerOffer& offer : offers) add(offer);
   }
   JobId queue(const JobDescription& job) {

@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "gpl/core/copies.h"
-#include "gpl/core/upgrade.h"
 #include "state_checks.h"
 #include "state_fixture.h"
 
@@ -25,10 +24,7 @@ using Rows = std::vector<StoredTasks>;
 
 /// Three peers at level 3.
 struct StoringCluster : Cluster {
-  StoringCluster() {
-    fine(up(lab3));
-    fine(command::SetFeatureLevel{3, now()});
-  }
+  StoringCluster() : Cluster(3) { fine(up(lab3)); }
   PlacingName assign(JobId id, TaskRange range, PeerId on) {
     return run(id, range, {}, on).front().placing();
   }
@@ -115,9 +111,9 @@ TEST_CASE("a gang has rows only for the nodes of its last attempt") {
 }
 
 TEST_CASE("a job that was submitted below level 3 gets no rows") {
-  Cluster cluster;
+  Cluster cluster(1);
   const Fence fence = cluster.run(one_task());
-  cluster.fine(command::SetFeatureLevel{3, cluster.now()});
+  cluster.cut();
   cluster.fine(cluster.report(fence, Exited{0}));
   CHECK(Records(cluster.state).stored.empty());
   CHECK(cluster.job(job1).attempt_peers->empty());
@@ -147,7 +143,7 @@ TEST_CASE("copies are recorded, replaced, dropped, counted and pruned") {
              {job1, task(3), one, lab2, output_and_files},
              {job1, tasks(4, 5), other, lab2, only_output}});
 
-  cluster.state = ClusterState::restore(cluster.parts()).value();
+  cluster.state = ClusterState::restore(cluster.parts(), migrate::rules_of_level).value();
   cluster.fine(cluster.copied(one, tasks(2, 3), What::files, lab1));
   CHECK(cluster.state.stored(job1).size() == 2);
   cluster.fine(command::PeerForgotten{lab2, cluster.now()});
@@ -214,16 +210,12 @@ TEST_CASE("a job has dependents until they have ended") {
   CHECK_FALSE(cluster.state.has_dependents(job1));
 }
 
-TEST_CASE("inputs and the umask are validated, and inputs need no newer keeper") {
+TEST_CASE("inputs and the umask are validated") {
   JobDescription job = after(one_task(), {{job1}});
   job.spec.inputs = std::vector<JobInput>{{job1, "out/a", "a"}};
   job.spec.umask = std::optional(0777U);
   REQUIRE(validate(job).ok());
   CHECK(validate(abridged(job)).ok());
-  CHECK(required_level(job) == 3);
-  PeerOffer offer;
-  offer.retiring_keeper = std::optional(RetiringKeeper{"0.1.0"});
-  CHECK(keeper_supports(offer, job));
 
   SUBCASE("no dependency") { job.after.clear(); }
   SUBCASE("a path outside") { job.spec.inputs->front().path = "../a"; }

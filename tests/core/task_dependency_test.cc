@@ -6,7 +6,7 @@
 
 #include "state_fixture.h"
 
-TEST_SUITE("dependencies from level 3") {
+TEST_SUITE("dependencies of tasks") {
 
 using namespace gpl;
 using namespace gpl::test;
@@ -14,7 +14,6 @@ using namespace gpl::test;
 namespace {
 
 struct NewCluster : Cluster {
-  NewCluster() { fine(command::SetFeatureLevel{3, now()}); }
   void end_task(JobId id, std::uint64_t number, int code) {
     fine(report(run(id, task(number)).front(), Exited{code}));
   }
@@ -62,10 +61,10 @@ TEST_CASE("a job that ran, or failed to start on its machine, satisfies :fail") 
 }
 
 TEST_CASE("a job that was submitted before the upgrade keeps the old rule for :fail") {
-  Cluster cluster;
+  Cluster cluster(1);
   cluster.add(one_task());
   cluster.add(after(one_task(), {{job1, After::fail}}));
-  cluster.fine(command::SetFeatureLevel{3, cluster.now()});
+  cluster.cut();
   cluster.add(after(one_task(), {{job1, After::fail}}));
   cluster.fine(cluster.cancel(job1));
   CHECK(cluster.state.placeable() == std::vector{job2});
@@ -90,13 +89,10 @@ TEST_CASE("with :each a task follows its counterpart alone") {
   CHECK(exit_status(cluster.outcome(job2, TaskId{3})) == 125);
 }
 
-TEST_CASE(":each needs an array and level 3") {
+TEST_CASE(":each needs an array") {
   NewCluster cluster;
   cluster.add(array_of(2));
   cluster.refused(cluster.submit(after(one_task(), {{job1, After::each}})));
-  Cluster old;
-  old.add(array_of(2));
-  old.refused(old.submit(after(array_of(2), {{job1, After::each}})));
 }
 
 TEST_CASE("with two :each dependencies in any order, a task is ready once both have succeeded") {
@@ -128,4 +124,4 @@ TEST_CASE("with two :each dependencies in any order, a task is ready once both h
   }
 }
 
-}  // TEST_SUITE("dependencies from level 3")
+}  // TEST_SUITE("dependencies of tasks")

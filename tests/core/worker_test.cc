@@ -413,7 +413,6 @@ TEST_CASE("after a restart of the machine tasks below their mark are lost, and t
 
 TEST_CASE("an end that left something is reported after it is saved, and holds up no other") {
   Scene scene;
-  scene.cluster.fine(command::SetFeatureLevel{3, scene.cluster.now()});
   scene.begin();
   const JobId job = scene.cluster.add(array_of(2));
   const std::vector<Fence> fences = scene.cluster.run(job, tasks(0, 1));
@@ -455,8 +454,7 @@ TEST_CASE("a new incarnation is reported after the ends that are being saved") {
   scene.worker.saved(fence, {true, true});
   scene.look();
   REQUIRE(scene.out.report.size() == 2);
-  // The job is older than level 3.
-  CHECK(std::get<command::Report>(scene.out.report[0]).ends.at(0).results.is_default());
+  CHECK(std::get<command::Report>(scene.out.report[0]).ends.at(0).results->has_files);
   CHECK(std::holds_alternative<command::PeerUp>(scene.out.report[1]));
 }
 
@@ -464,7 +462,6 @@ TEST_CASE("with --on-loss restart, only a changed boot ID proves that an unrecor
   for (const std::string next_life : {"boot other-ns", "unknown ns", "other-boot ns"}) {
     CAPTURE(next_life);
     Scene scene;
-    scene.cluster.fine(command::SetFeatureLevel{3, scene.cluster.now()});
     scene.begin();
     JobDescription description = one_task();
     description.on_loss = OnLoss::restart;
@@ -481,7 +478,6 @@ TEST_CASE("with --on-loss restart, only a changed boot ID proves that an unrecor
 
 TEST_CASE("an unstarted task is given back once the cluster knows that its card is unfit") {
   Scene scene;
-  scene.cluster.fine(command::SetFeatureLevel{4, scene.cluster.now()});
   scene.begin();
   JobDescription description = one_task();
   PeerOffer offer = offer_named("lab1");
@@ -510,7 +506,6 @@ TEST_CASE("an unstarted task is given back once the cluster knows that its card 
 
 TEST_CASE("a task starts on a card that was already busy when it was assigned") {
   Scene scene;
-  scene.cluster.fine(command::SetFeatureLevel{4, scene.cluster.now()});
   scene.begin();
   PeerOffer offer = offer_named("lab1");
   *offer.accelerators[0].outside_bytes = card_bytes - 1;

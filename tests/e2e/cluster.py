@@ -2,6 +2,7 @@
 import contextlib
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -14,6 +15,17 @@ from processes import alive
 
 # Each its own name, which `--on` takes; that needs a UTS namespace.
 NAMED = ["unshare", "-u", "sh", "-c", 'hostname "$0"; exec "$@"']
+
+
+def quiesce(*machines):
+    """The barrier for background work: returns once these peers have stored, copied and recorded all that is due.
+
+    Reads are current, so each peer has seen every end that a command has reported. Work on one peer can cause work
+    on another, so all must be idle twice in a row.
+    """
+    def is_idle(machine):
+        return re.search(rb"^gpl_background_tasks\S* 0$", machine("metrics").stdout, re.M)
+    eventually(lambda: all(map(is_idle, machines * 2)), 60, "that the peers have no background work")
 
 
 def numbered(count, pause, code=0):
@@ -228,6 +240,9 @@ class Cluster:
             return True
         eventually(settled, 20, "that all peers are there")
         return self
+
+    def quiesce(self):
+        quiesce(*(node for node in self.nodes if node.process.poll() is None))
 
     def leader(self, asked=None):
         """The node that leads, as `asked` or whoever is alive says. During an election, `asked` gives None."""

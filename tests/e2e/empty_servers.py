@@ -83,11 +83,6 @@ def switch_off(server):
     server.sshd.process.kill()
 
 
-def switch_on(server):
-    """The machine accepts logins again. Its peer stays stopped."""
-    server.sshd.start()
-
-
 def give_program(laptop, binary, suffix=b""):
     """Replaces the laptop's gpl. With a suffix, it is another build of the same version."""
     new = laptop.program.with_name("new")

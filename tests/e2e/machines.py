@@ -51,7 +51,7 @@ class Machine(Place):
             self.worker = self.start("worker", *options, cwd=self.base, stdout=log, stderr=log)
         if wait:
             eventually(self.serves, 20, f"that the worker of {self.name} serves")
-            # It responds before its machine is registered and a new cluster has its feature level.
+            # It responds before its machine is registered.
             eventually(lambda: "listening on" in self.said(), what=f"that the worker of {self.name} is ready")
         return self
 

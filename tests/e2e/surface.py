@@ -147,7 +147,7 @@ class Survey:
             path.write_text(f"{key} = 2000-01-01\n")
             message = self.place(*command).stderr.decode()
             assert path.name in message, (key, message)
-            if "unknown key" not in message:
+            if "unknown key" not in message and "no longer exists" not in message:
                 self.entries.add(f"{kind} {key}")
         path.unlink()
 

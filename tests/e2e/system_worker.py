@@ -84,7 +84,7 @@ class System(Container):
             self.output(f"kill {self.listener}")
         self.listener = None
 
-    def start_worker(self, helper=True, capabilities=False):
+    def start_worker(self, helper=True, capabilities=False, options=""):
         unit = read_unit("gpl-worker.service.in")
         owner = f"-o {unit['User']} -g {unit['Group']}"
         self.output(f"install -d {owner} -m {unit['RuntimeDirectoryMode']} /run/{unit['RuntimeDirectory']}\n"
@@ -94,15 +94,17 @@ class System(Container):
         self.start_helper() if helper else self.stop_helper()
         grant = f"--inh-caps={CAPABILITIES} --ambient-caps={CAPABILITIES}" if capabilities else ""
         self.output(f"cd /; setpriv --reuid={unit['User']} --regid={unit['Group']} --init-groups {grant} "
-                    f"env HOME=/var/lib/gpl {unit['Environment']} {unit['ExecStart']} --detach")
+                    f"env HOME=/var/lib/gpl {unit['Environment']} {unit['ExecStart']} --detach {options}")
 
 
 @contextlib.contextmanager
-def private_system(directory, payload):
+def private_system(directory, payload, machine=None):
+    """With a Machine, the system has its network and its host name."""
     require("other_users", "overlay", "pid_namespace", "network_namespace")
     if pathlib.Path("/var/lib/gpl").exists():
         pytest.skip("this machine has a system worker")
-    with subprocess.Popen(["unshare", "--mount", "--net", "--pid", "--mount-proc", "--kill-child", "sh", "-ec",
+    unshare = ["nsenter", f"--target={machine.holder.pid}", "-n", "-u", "unshare"] if machine else ["unshare", "--net"]
+    with subprocess.Popen([*unshare, "--mount", "--pid", "--mount-proc", "--kill-child", "sh", "-ec",
                            PRIVATE_SYSTEM, "sh", directory, payload, crashes.log()], cwd="/", env={"PATH": PATH},
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as init:
         if init.stdout.readline() != "ready\n":

@@ -13,7 +13,7 @@ from test_hostile import framed, pack
 pytestmark = [needs_namespaces, pytest.mark.keeps_files]
 
 OPEN_TUNNEL = 46
-HELLO = b"\1" + pack([0, [0, [1, 3, b"test"]]])
+HELLO = b"\1" + pack([0, [0, [6, 6, b"test"]]])
 COUNTER = """
     import concurrent.futures, threading
     @gpulayer.actor

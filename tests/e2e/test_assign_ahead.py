@@ -21,7 +21,6 @@ def cluster(gpl, run):
 
 def start(cluster, *options):
     node = cluster.add(options=options)
-    eventually(lambda: node.status()["feature_level"] >= 4, 20, "that the cluster has the newest level")
     return node
 
 

@@ -36,10 +36,19 @@ def test_an_array_script_writes_its_files_and_skips_site_options(peer, run):
     assert (run.work / "logs/1.err").read_text() == "oops\n"
 
 
-def test_exclude_and_wait_do_not_stop_a_local_run(run):
-    done = succeed(run, "run", script(run, [f"-x {os.uname().nodename}"],
-                                      "srun -O -n2 --wait=1 sh -c '[ $SLURM_PROCID = 0 ] || sleep 1.3'"))
+def test_exclude_does_not_stop_a_local_run(run):
+    done = succeed(run, "run", script(run, [f"-x {os.uname().nodename}"], "true"))
     assert b"no effect on a local run" in done.stderr
+
+
+def test_an_invalid_exclude_is_refused(run):
+    done = run("run", script(run, ["-x n[1-"], "touch ran"))
+    assert done.returncode == 2 and b"--exclude: " in done.stderr and not (run.work / "ran").exists()
+
+
+def test_wait_ends_the_remaining_tasks(run):
+    done = run("run", script(run, [], "srun -O -n2 --wait=1 sh -c '[ $SLURM_PROCID = 0 ] || sleep 600'"))
+    assert done.returncode != 0 and b"(--wait)" in done.stdout + done.stderr
 
 
 def test_flags_before_and_after_the_script_override_it(peer, run):

@@ -27,8 +27,7 @@ def nodes(request, gpl, run):
     """The program uses the first one, and its calls run on the last."""
     with Cluster(gpl, run.base, 0) as cluster:
         for _ in range(request.param):
-            node = cluster.add()
-            eventually(lambda: node.status()["feature_level"] >= 5, 20, "that the cluster has the newest level")
+            cluster.add()
         if request.param > 1:
             ok(cluster.nodes[0], "peers", "drain")
         with_package(cluster.nodes[0].place)

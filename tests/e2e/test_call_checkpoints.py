@@ -71,8 +71,3 @@ def test_a_running_call_is_saved_and_survives_the_loss_of_its_keeper(gpl, run):
         eventually(lambda: "ago, on lab1" in said(node.place, "status", 1))
         node.kill_others()
         assert (caller.communicate(timeout=60)[0], caller.returncode) == (b'"periodic-resumed"\n', 0)
-
-
-def test_a_cluster_below_level_5_refuses_the_option(gpl, run):
-    with Cluster(gpl, run.base, 1, ["max_feature_level = 4\n"]) as cluster:
-        assert "Upgrade gpl" in said(cluster.nodes[0].place, "call", "--checkpoint", "saved", "os:getpid", code=125)

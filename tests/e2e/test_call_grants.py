@@ -20,7 +20,6 @@ class Burst:
         nodes = [cluster.add(options=("--cpus", "1")) for _ in range(hosts)]
         cluster.settle()
         self.home, self.worker, self.log = nodes[0], nodes[-1], cluster.base / "ran"
-        eventually(lambda: self.home.status()["feature_level"] >= 5)
         if hosts > 1:
             ok(self.home, "peers", "drain")
         with_package(self.home.place)

@@ -197,7 +197,7 @@ def test_a_third_peer_follows_waits_enters_and_explains(places):
     out, _ = follower.communicate(timeout=20)
     assert (follower.returncode, out) == (0, numbers(1, 15))
     assert third("logs", str(job)).stdout == numbers(0, 15)
-    eventually(lambda: all(node.job(job)["state"] == "ended" for node in places))
+    assert all(node.job(job)["state"] == "ended" for node in places)
     assert third.job(job)["outcome"] == home.job(job)["outcome"] == worker.job(job)["outcome"]
 
 
@@ -326,7 +326,7 @@ def test_another_peer_is_drained_and_resumed_by_its_name(places):
     drain.communicate(timeout=30)
     assert drain.returncode == 0
     assert worker.job(job)["state"] == "ended"
-    eventually(lambda: third.job(job)["state"] == "ended")
+    assert third.job(job)["state"] == "ended"
     late = home.submit("--on", worker.name, "--no-stage", "--", "true")
     time.sleep(0.3)
     assert home.job(late)["state"] == "queued"

@@ -139,7 +139,7 @@ def test_status_tells_of_a_job_the_same_on_each_peer(lab):
     done = lab[0]("run", "--on", "lab2", "--name", "told", "--", "sh", "-c", "exit 3")
     assert done.returncode == 3
     job = str(lab[0].told("status", "last")["jobs"][0]["job"])
-    eventually(lambda: all(machine.told("status", job)["jobs"][0]["state"] == "ended" for machine in lab[:3]))
+    assert all(machine.told("status", job)["jobs"][0]["state"] == "ended" for machine in lab[:3])
     tell = [machine.told("status", job)["jobs"][0] for machine in lab[:3]]
     for one in tell:
         assert (one["name"], one["where"], one["exit_status"]) == ("told", ["lab2"], 3)

@@ -105,7 +105,8 @@ def test_logs_outlive_a_machine_that_is_gone_and_forget_settles_its_jobs(three):
     job = home.submit("--on", worker.name, "--", "sh", "-c", "seq 1 50000; echo last words; exec sleep 1000")
     ended = home.submit("--on", worker.name, "--", "sh", "-c", "echo over; exit 5")
     assert home("wait", str(ended)).returncode == 5
-    eventually(lambda: home.job(ended)["output_copies"] == 2)
+    three.quiesce()
+    assert home.job(ended)["output_copies"] == 2
     eventually(lambda: third("logs", str(job)).stdout.endswith(b"last words\n"), 30)
     eventually(lambda: home.place.command("grep", "-rqx", "last words", home.state() / "mirrors").returncode == 0,
                what="that the home peer has copied the output")
@@ -152,7 +153,6 @@ def test_the_leader_is_killed_three_times_and_every_acknowledged_job_ends_once(t
     three.settle()
     three.nodes[1]("wait", *map(str, jobs.values()), timeout=60)
     assert sorted(int(line) for line in ledger.read_text().split()) == list(range(len(jobs)))
-    three.nodes[2]("wait", *map(str, jobs.values()), timeout=60)  # Its copy of the queue can lag.
     rows = three.nodes[2].status(f"{min(jobs.values())}-{max(jobs.values())}")["jobs"]
     codes = {row["job"]: row["exit_status"] for row in rows}
     assert all(codes[job] == number % 7 for number, job in jobs.items())

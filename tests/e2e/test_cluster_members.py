@@ -388,12 +388,13 @@ def test_what_a_peer_that_is_away_has_of_an_array_is_told_to_be_missing(three):
     count = 3 * worker_cpus()  # all at once: each peer has some
     job = home.submit("--array", f"0-{count - 1}", "--", "sh", "-c", "echo $GPL_PEER | tee r$GPL_TASK_ID; sleep 2")
     assert home("wait", str(job), timeout=30).returncode == 0
-    eventually(lambda: [node.job(job)["kept_files"] for node in three.nodes] == [count] * 3)
+    three.quiesce()
+    assert [node.job(job)["kept_files"] for node in three.nodes] == [count] * 3
     where = dict(line.strip("[").split("] ") for line in home("logs", str(job)).stdout.decode().splitlines())
     here = [task for task, name in where.items() if name != away.name]
     assert len(here) < count and len(home.job(job)["where"]) == 3
     # Logs get a second copy. Files that --out does not name do not.
-    eventually(lambda: home.job(job)["output_copies"] == 2, 30)
+    assert home.job(job)["output_copies"] == 2
     assert away.stop() == 0
     logs = home("logs", str(job), timeout=30)
     assert (logs.returncode, len(logs.stdout.splitlines())) == (0, count)

@@ -1,11 +1,17 @@
 """The two promises to users of a release: its stored data opens whole, and its public surface keeps working."""
 import hashlib
+import itertools
+import os
+import re
+import signal
 import sys
 
 import pytest
 import released_cluster
 import surface
-from conftest import CASES
+from capabilities import needs
+from conftest import CASES, Peer, eventually
+from format_1 import has_migrated, migrate
 from released_state import (CONFIGURATION, RELEASES, check_jobs, check_local_history, check_private_queue, start_worker,
                             succeed, unpack)
 
@@ -22,11 +28,9 @@ def test_every_recorded_release_has_its_state_directories():
     assert set(ARCHIVES) == names | private | {f"{name}-snapshot" for name in names}
 
 
-@pytest.mark.parametrize("level, digest", [(1, "7e5abc47a5ec4f8d"), (3, "b0fbe99925a99b3e"), (4, "18bf3b7be51e7675"),
-                                           (5, "9078e3de00a2593e")])
-def test_the_recorded_types_of_a_released_level_never_change(level, digest):
-    """tests/wire/released_types_test.cc compares the types with these files."""
-    assert hashlib.sha256((CASES / "wire" / f"level-{level}.txt").read_bytes()).hexdigest().startswith(digest)
+def test_the_recorded_types_of_the_last_release_never_change():
+    """tests/wire/released_types_test.cc compares the stored types with this file."""
+    assert hashlib.sha256((CASES / "wire" / "stored-0.4.0.txt").read_bytes()).hexdigest().startswith("1b9e98ecac92511a")
 
 
 @pytest.mark.keeps_files
@@ -39,6 +43,35 @@ def test_a_released_state_directory_opens_whole(run, archive):
     check_jobs(run)
     check_local_history(run)
     assert succeed(run, "key", "show") == key
+    worker.end()
+
+
+@needs("ptrace")
+@pytest.mark.keeps_files
+@pytest.mark.parametrize("archive", [name for name in ARCHIVES if name.count("-") == 1 and name.endswith("-snapshot")])
+def test_kills_around_the_cut_lose_nothing(run, archive):
+    log = unpack(run, archive) / "peer" / "log"
+    assert has_migrated(migrate(run))
+    segments = [argument for path in log.glob("wal-*") for argument in ("-P", path)]
+    trace = run.base / "trace"
+    calls = "pwrite64,fdatasync"
+    slowly = ("strace", "-f", "-b", "execve", "-o", trace, *segments, "-e", f"trace={calls}",
+              "-e", f"inject={calls}:delay_enter=50ms")
+
+    def level_changes():
+        return succeed(run, "wal", "dump", log).count("set feature level")
+    before = level_changes()
+    for count in itertools.count(1):
+        trace.write_text("")
+        worker = Peer(run).start(wait=False, before=slowly)
+        threads = eventually(lambda: re.findall(r"^(\d+) +\w+\(", trace.read_text(), re.M)[count - 1:])
+        os.kill(int(threads[0]), signal.SIGKILL)
+        worker.process.wait()
+        if level_changes() > before:
+            break
+    assert count > 1
+    worker = start_worker(run)
+    check_jobs(run)
     worker.end()
 
 

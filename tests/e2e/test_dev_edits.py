@@ -14,7 +14,6 @@ from sessions import Session
 def lab(gpl, tmp_path):
     with Cluster(gpl, tmp_path, 2) as cluster:
         home, worker = cluster.nodes
-        eventually(lambda: home.status()["feature_level"] >= 5)
         (home.place.work / "train.py").write_text("old\n")
         yield home, worker
 

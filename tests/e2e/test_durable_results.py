@@ -18,7 +18,6 @@ pytestmark = needs("uts_namespace")
 def shared(gpl):
     base = pathlib.Path(tempfile.mkdtemp(prefix="gpl-e2e-"))
     with Cluster(gpl, base, 3) as cluster:
-        eventually(lambda: cluster.nodes[0].status()["feature_level"] >= 3, 20, "that the cluster records results")
         yield cluster
     subprocess.run(["rm", "-rf", base], check=False)
 

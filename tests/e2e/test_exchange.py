@@ -209,7 +209,6 @@ def test_what_a_workers_disk_has_damaged_is_fetched_again(gpl):
 def test_a_large_file_is_written_once_on_each_machine_and_jobs_cannot_change_it(gpl):
     with machines(gpl, 2) as (home, worker):
         cluster(home, worker)
-        eventually(lambda: all(each.told("status")["feature_level"] >= 3 for each in (home, worker)))
         digest = write_noise(home.work / "big", 21)
         for machine in (home, worker):
             for _ in range(2):

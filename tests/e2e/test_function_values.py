@@ -205,7 +205,8 @@ def test_after_an_error_gpl_does_not_wait_for_the_locks_of_a_running_caller(alon
         for path in paths:
             os.mkdir(path)
             fcntl.flock(os.open(path, os.O_RDONLY), fcntl.LOCK_SH)
-        server = subprocess.Popen([gpulayer._commands.program(), "python", "--serve"], stdin=subprocess.PIPE, bufsize=0)
+        server = subprocess.Popen([gpulayer._commands.program(), "python", "--serve"], stdin=subprocess.PIPE, bufsize=0,
+                                  env=dict(os.environ, GPL_PACKAGE_PROTOCOL=str(gpulayer._link._PROTOCOL)))
         server.stdin.write((9).to_bytes(8, "little") + (1).to_bytes(8, "little") + b"?")
         assert server.wait(20) != 0 and all(map(os.path.exists, paths))
         for path in paths:

@@ -389,3 +389,9 @@ def test_the_package_is_installed_by_gpl_or_by_its_wheel(run):
     done = run.bash(f"python3 -m venv ~/other && ~/other/bin/pip -q install --no-index {wheel} && ~/other/bin/python -c '{use}'",
                     timeout=240)
     assert done.stdout == b"3\n", done.stderr
+
+
+def test_a_package_of_another_protocol_is_told_to_install_itself_again(run):
+    program = "import gpulayer, os; gpulayer._link._PROTOCOL -= 1; gpulayer.function(os.getpid).remote()"
+    done = with_package(run).command(sys.executable, "-c", program)
+    assert done.returncode == 1 and b"Run 'gpl python --install'" in done.stderr

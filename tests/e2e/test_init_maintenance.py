@@ -27,7 +27,7 @@ def test_an_upgrade_restarts_each_server_while_jobs_run(lab):
     assert init(laptop, "--upgrade").count("already runs") == 2
     give_program(laptop, laptop.program, b"another build")
     report = init(laptop, "--upgrade")
-    assert report.index("upgraded lab2") < report.index("upgraded lab1"), "the leader is last"
+    assert report.count("upgraded lab") == 2
     for each in servers:
         assert each.program.read_bytes() == laptop.program.read_bytes()
         (each.home / "gate").touch()
@@ -79,9 +79,33 @@ def test_an_upgrade_keeps_a_gpl_that_a_binary_cannot_replace(lab):
     before = lab2.program.read_bytes()
     broken = laptop.work / "broken"
     broken.write_bytes(before[:4096])
-    assert "the upgrade has stopped at lab2" in init(laptop, "--upgrade", "--binary", broken, code=1)
+    assert "nothing was upgraded" in init(laptop, "--upgrade", "--binary", broken, code=1)
     assert lab2.program.read_bytes() == before and [each.name for each in lab2.program.parent.iterdir()] == ["gpl"]
     assert ok(laptop, "run", "--on", "lab2", "--", "hostname") == "lab2"
+
+
+def test_an_upgrade_changes_nothing_unless_every_host_is_ready(lab):
+    laptop, lab1, lab2 = lab
+    before = [(each.program.stat().st_ino, peer_of(each)) for each in (lab1, lab2)]
+    give_program(laptop, laptop.program, b"another build")
+    lab2.settings.write_text(lab2.settings.read_text() + "max_feature_level = 4\n")
+    report = init(laptop, "--upgrade", code=1)
+    assert "lab2: " in report and "max_feature_level" in report and "nothing was upgraded" in report
+    assert [(each.program.stat().st_ino, peer_of(each)) for each in (lab1, lab2)] == before
+    switch_off(lab2)
+    assert "to upgrade without lab2" in init(laptop, "--upgrade", code=1)
+    assert list(lab1.program.parent.iterdir()) == [lab1.program] and lab1.program.stat().st_ino == before[0][0]
+
+
+def test_only_an_upgrade_accepts_a_host_of_an_earlier_release(lab):
+    laptop, _, lab2 = lab
+    real = lab2.program.rename(lab2.home / "real")
+    for version, advice in (("99.0.0", "Upgrade gpl on this machine"), ("0.4.0", "Run 'gpl init --upgrade'")):
+        provide(lab2.program.parent, gpl=f'if [ $1 = --version ]; then echo gpl {version}; else exec {real} "$@"; fi')
+        for command in (["init"], ["init", "--remove"], ["peers", "add", "ssh://lab2"]):
+            report = refused(laptop, *command)
+            assert f"lab2 has gpl {version}" in report and advice in report
+    assert "upgraded lab2" in init(laptop, "--upgrade")
 
 
 def test_removal_deletes_everything_but_only_after_jobs_and_downloads(lab):
@@ -105,10 +129,12 @@ def test_removal_deletes_everything_but_only_after_jobs_and_downloads(lab):
 def test_an_interrupted_upgrade_and_removal_can_be_repeated(lab):
     laptop, lab1, lab2 = lab
     give_program(laptop, laptop.program, b"another build")
-    settings = lab2.settings.read_text()
-    lab2.settings.write_text("cpus = [")
-    assert "stopped at lab2" in init(laptop, "--upgrade", code=1)
-    lab2.settings.write_text(settings)
+    # The first interruption leaves a copy on lab2, and the second one leaves lab2 with its old process.
+    provide(lab2.bin, mv='case $2 in */gpl) exit 1;; esac; exec /bin/mv "$@"')
+    assert "the upgrade is incomplete" in init(laptop, "--upgrade", code=1)
+    provide(lab2.bin, mv='/bin/mv "$@"; exit 1')
+    assert "copying" not in init(laptop, "--upgrade", code=1)
+    (lab2.bin / "mv").unlink()
     assert init(laptop, "--upgrade").count("upgraded lab") == 2
     ok(lab1, "__service", "prepare-removal")
     ok(lab1, "leave")

@@ -316,16 +316,13 @@ def test_a_keeper_without_isolation_keeps_its_job_and_isolates_new_ones(system):
     assert output(system, f"gpl cancel --wait {old} >&2; gpl wait {new}; gpl logs {new}").startswith("gpl-")
 
 
-def test_with_the_capabilities_of_an_older_unit_the_worker_forks_the_helper_and_drops_them(system):
-    system.output("gpl worker stop; flock ~/*/keeper.lock true", "gpl")
-    system.start_worker(helper=False, capabilities=True)
-    assert output(system, job("id -un")).startswith("gpl-")
-    # The worker tries mounts in a user namespace. That process has every capability there, and none on the machine.
-    sets = system.output("""for pid in $(pgrep -U gpl); do
-        sets=$(grep -h '^Cap[IPEA]' /proc/$pid/status) || continue
-        if [ "$(cat /proc/$pid/uid_map)" = "$(cat /proc/self/uid_map)" ]; then echo "$sets"; fi
-    done 2>/dev/null""").split()
-    assert len(sets) >= 16 and set(sets[1::2]) == {"0" * 16}
+def test_a_unit_that_grants_capabilities_is_refused_with_the_upgrade_step(system):
+    system.output("gpl worker stop", "gpl")
+    try:
+        with pytest.raises(AssertionError, match=r"(?s)exit code 2\n.*systemctl revert gpl-worker"):
+            system.start_worker(helper=False, capabilities=True)
+    finally:
+        system.start_worker()
 
 
 def test_the_files_of_an_isolated_call_are_visible_and_survive_a_killed_keeper(system):

@@ -148,7 +148,8 @@ def test_second_copies_and_checkpoints_are_kept_without_disk_space(small_cluster
     [home] = small_cluster.nodes
     worker = add_worker(small_cluster)
     copied = finish(home, "seq 500000 > model", "--on", "lab2", "--out", "model")
-    eventually(lambda: home.job(copied)["file_copies"] == 2, 30)
+    small_cluster.quiesce()
+    assert home.job(copied)["file_copies"] == 2
     lose_after_checkpoint(home, worker, "seq 5000000 > large; seq 2 500000 > medium; echo s > small; ln -s small link")
     expected = downloaded(home, 2)
     fill_disk(home, 256 << 10)

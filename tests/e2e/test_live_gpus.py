@@ -188,8 +188,3 @@ def test_draining_a_card_ends_the_warm_interpreter_that_holds_it(cluster):
     assert os.path.exists(f"/proc/{pid}")
     ok(lab1, "peers", "drain", "cuda:0")
     eventually(lambda: not os.path.exists(f"/proc/{pid}"), 30)
-
-
-def test_a_card_cannot_be_drained_below_level_4(cluster):
-    lab1 = add_gpu_node(cluster, 1, "max_feature_level = 3\n")
-    assert "cannot drain or resume a single GPU" in refused(lab1, "peers", "drain", "cuda:0")

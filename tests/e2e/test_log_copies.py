@@ -17,8 +17,9 @@ def three(run, gpl):
         yield cluster
 
 
-def await_copies(node, *jobs):
-    eventually(lambda: all(node.job(job)["output_copies"] == 2 for job in jobs), 20, "that the output is copied")
+def check_copies(cluster, node, *jobs):
+    cluster.quiesce()
+    assert [node.job(job)["output_copies"] for job in jobs] == [2] * len(jobs)
 
 
 def finish(node, *words):
@@ -48,9 +49,7 @@ def test_logs_of_every_kind_of_job_survive_their_worker(three):
     single = finish(worker, "--on", worker.name, "--", "seq", "0", "99999")  # its home peer is the worker
     array = finish(home, "--on", worker.name, "--array", "0-19", "--", "sh", "-c", "[ $GPL_TASK_ID = 7 ] || echo task")
     gang = finish(home, "--nodes", "3", "--", "hostname")
-    await_copies(home, single, array, gang)
-    eventually(lambda: third("status", str(gang)).returncode == 0)
-    await_copies(third, single, array, gang)
+    check_copies(three, third, single, array, gang)
     expected = {job: logs(third, job) for job in (array, gang)}
     assert expected[array] == sorted(f"[{task}] task" for task in range(20) if task != 7)
     assert sorted(line.split()[1] for line in expected[gang]) == ["lab1", "lab2", "lab3"]
@@ -118,13 +117,14 @@ def test_the_output_of_tasks_that_a_lost_worker_never_finished_is_named(run, gpl
 def test_a_lost_copy_is_replaced_but_a_forgotten_one_is_not(three):
     worker, (holder, third) = three.leader(), three.followers()
     kept, forgotten = (finish(holder, "--on", worker.name, "--array", "0-2", "--", "echo", "task") for _ in range(2))
-    await_copies(worker, kept, forgotten)
+    check_copies(three, worker, kept, forgotten)
     assert worker("forget", "--everything", str(forgotten)).returncode == 0
-    eventually(lambda: worker.job(forgotten)["output_copies"] == 1, 20, "that the copy is recorded as dropped")
+    three.quiesce()
+    assert worker.job(forgotten)["output_copies"] == 1
 
     destroy(holder)
     remove(worker, holder)
-    await_copies(worker, kept)
+    check_copies(three, worker, kept)
     assert sum(path.read_bytes().count(b"task\n") for path in third.state().glob("mirrors/*/*")) == 3
     done = third("logs", str(forgotten))
     assert (done.returncode, done.stdout) == (125, b"")

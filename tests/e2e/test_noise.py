@@ -10,7 +10,7 @@ import noise_peer
 import pytest
 
 # gpl-protocol(7): question 0, hello (oldest protocol, newest, version).
-HELLO = bytes([1, 0x92, 0, 0x92, 0, 0x93, 1, 1, 0xc4, 1]) + b"x"
+HELLO = bytes([1, 0x92, 0, 0x92, 0, 0x93, 6, 6, 0xc4, 1]) + b"x"
 HELLO_HEAD = HELLO[:6]
 
 

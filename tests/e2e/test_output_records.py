@@ -4,7 +4,7 @@ import contextlib
 from capabilities import needs
 from cluster import Cluster
 from conftest import eventually, walk
-from test_log_copies import await_copies, destroy, finish, logs
+from test_log_copies import check_copies, destroy, finish, logs
 
 pytestmark = needs("uts_namespace")
 
@@ -26,11 +26,10 @@ def segments_with(node, text):
 def test_small_output_needs_no_directory_and_is_erased_when_forgotten(run, gpl):
     with Cluster(gpl, run.base, 2) as two:
         home, worker = two.nodes
-        eventually(lambda: all(node.status()["feature_level"] >= 5 for node in two.nodes), 20)
         array = finish(home, "--on", worker.name, "--array", "0-9", "--", "echo", "task")
         slow = finish(home, "--on", worker.name, "--", "sh", "-c", "echo one; sleep 0.2; echo two")
         secret = finish(home, "--on", worker.name, "--", "printf", "top%s", "secret")
-        await_copies(home, array, slow, secret)
+        check_copies(two, home, array, slow, secret)
         eventually(lambda: all(segments_with(node, b"topsecret") for node in two.nodes))
         eventually(lambda: not [*worker.state().glob("attempts/[0-9]*"), *home.state().glob("mirrors/[0-9]*")])
 
@@ -45,7 +44,6 @@ def test_small_output_needs_no_directory_and_is_erased_when_forgotten(run, gpl):
 def test_a_damaged_record_is_reported_and_the_next_one_survives_a_restart(run, gpl):
     with Cluster(gpl, run.base, 1) as one:
         [node] = one.nodes
-        eventually(lambda: node.status()["feature_level"] >= 5, 20)
         damaged, intact, other = (finish(node, "--", "echo", word) for word in ("first", "second", "third"))
         [segment] = eventually(lambda: segments_with(node, b"third"))
         with segment.open("r+b") as file:

@@ -43,16 +43,11 @@ def failure_to_start(place, job):
     return outcome["message"]
 
 
-def await_level_3(place):
-    eventually(lambda: json.loads(succeed(place, "peers", "--json"))["feature_level"] >= 3, 20, "feature level 3")
-
-
 @pytest.fixture(scope="module")
 def lab(gpl):
     """Two peers, and a host without one."""
     with machines(gpl, 3) as three:
         cluster(*three[:2])
-        await_level_3(three[0])
         yield three
 
 
@@ -162,7 +157,6 @@ def test_every_node_of_a_gang_gets_the_input_and_the_newest_checkpoint_of_node_0
 def test_a_dependent_waits_for_an_unreachable_holder_and_lost_tasks_can_be_rerun(gpl, tmp_path):
     with Cluster(gpl, tmp_path, 2) as two:
         home, worker = two.nodes
-        await_level_3(home)
         producer = submit(home, "--on", worker.name, "--array", "0-1", script="mkdir out; echo x > out/$GPL_TASK_ID")
         succeed(home, "wait", producer)
         assert succeed(home, "rerun", "--missing", producer) == ""
@@ -185,7 +179,6 @@ def test_a_dependent_waits_for_an_unreachable_holder_and_lost_tasks_can_be_rerun
 def test_inputs_do_not_become_output_files_when_the_peer_restarts(gpl, tmp_path):
     with Cluster(gpl, tmp_path, 1) as one:
         [node] = one.nodes
-        await_level_3(node)
         gate = Gate(node.place)
         first = submit(node, script="echo x > in")
         second = submit(node, "--data", f"{first}:in", script=f"{gate.wait}; cat in > out")

@@ -16,7 +16,6 @@ import time
 import pytest
 from capabilities import needs
 from cluster import Cluster, Node
-from conftest import eventually
 from power import KEEP_JOURNAL, LOSE_JOURNAL, Disk
 
 pytestmark = needs("uts_namespace", "mount_namespace", "ext4_loop_device")
@@ -66,7 +65,6 @@ class Lab:
         for node in (self.home, self.worker):
             self.cluster.add(node=node)
         self.cluster.settle()
-        eventually(lambda: self.home.status()["feature_level"] >= 3, 20, "that the cluster records results")
 
     def start(self, job):
         directory = self.client_directory / job.name
@@ -173,7 +171,6 @@ def test_small_output_of_a_lone_peer_returns_from_the_keepers_journal(gpl, run, 
     with contextlib.ExitStack() as stack:
         stack.callback(disk.unmount)
         stack.enter_context(Cluster(gpl, run.base, 0)).add(node=node)
-        eventually(lambda: node.status()["feature_level"] >= 5, 20, "that the keeper may journal output")
         jobs = [node.submit("--", "sh", "-c", f"echo out{n}; echo err{n} >&2") for n in range(3)]
         assert node("wait", *map(str, jobs)).returncode == 0
         disk.cut(journal)

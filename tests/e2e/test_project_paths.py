@@ -83,22 +83,10 @@ def test_the_other_files_cause_no_overlay_or_user_namespace(sh):
 
 
 @everywhere
-def test_real_git_works_and_the_stub_exists_only_if_it_is_mentioned(sh, where):
+def test_real_git_works_in_a_subdirectory(sh, where):
     script = """test ! -e .git; echo two > ../config; git status -s; git checkout -q ../config
                 cat "$(git rev-parse --show-toplevel)/config" """
     assert sh(job(script, where)) == sh(script)
-    stub = ".git/mirror/bin/git rev-parse --show-prefix"
-    assert sh(job(stub, where)) == "exp/"
-    sh.write({"script": stub})
-    assert sh(job("sh script", where)) == "exp/"
-    sh.write({"git": '#!/bin/sh\nexec .git/mirror/bin/git "$@"\n'})
-    assert sh(job("chmod +x git; PATH=$PWD:$PATH timeout 20 git rev-parse --show-prefix", where)) == "exp/"
-
-
-@everywhere
-def test_the_stub_is_always_in_the_git_directory(sh, where):
-    script = 'name=mirror; test ! -e .git; "$(git rev-parse --git-dir)/$name/bin/git" rev-parse --show-prefix'
-    assert sh(job(script, where)) == "exp/"
 
 
 @everywhere
@@ -264,13 +252,3 @@ def test_a_path_through_a_link_to_the_project_gets_its_own_warning(sh):
 def test_a_notification_has_the_same_path_too(sh):
     number = int(sh(job("true", f"--same-path --notify 'cat {sh.top}/config'", "submit")))
     assert sh(f"gpl wait -q {number}; gpl wait -q {number + 1}; gpl logs {number + 1}") == "one"
-
-
-def test_at_level_4_a_job_gets_only_the_current_directory(gpl):
-    with project_lab(gpl, "user", settings="max_feature_level = 4\n") as lab:
-        sh = Shell(lab["laptop"].execute).create()
-        done = sh.run(job("test ! -e ../config; git rev-parse HEAD > commit", "--out commit"))
-        assert sh("cat commit") == sh("git rev-parse HEAD") and "also gets" not in done.stderr
-        for option in "--same-path", "--stage ../config", "--out ../x", "--checkpoint ../ckpt":
-            assert sh.run(job("true", option), check=False).returncode in (2, 125), option
-        assert not hinted_flags(sh.run(job(f"cat ../config {sh.top}/config"), check=False).stderr)

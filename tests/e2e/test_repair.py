@@ -23,8 +23,9 @@ def submit_held_job(node):
     return job
 
 
-def await_copies(node, job):
-    eventually(lambda: (node.job(job)["output_copies"], node.job(job)["file_copies"]) == (2, 2), 30, "two copies")
+def check_copies(cluster, node, job):
+    cluster.quiesce()
+    assert (node.job(job)["output_copies"], node.job(job)["file_copies"]) == (2, 2)
 
 
 def downloaded(node, job, *patterns):
@@ -60,12 +61,12 @@ def test_a_surviving_copy_is_copied_again(cluster):
     cluster.settle()
     job = lab1.submit("--on", "lab2", "--out", "model", "--", "sh", "-c", "echo log; echo m > model")
     ok(lab1, "wait", job)
-    await_copies(lab1, job)
+    check_copies(cluster, lab1, job)
     lab2.lose()
     eventually(lambda: lab1("peers", "forget", "lab2").returncode == 0, 30)
     lab3 = cluster.add()
-    await_copies(lab1, job)
-    await_copies(lab3, job)  # It cannot catch up without its leader.
+    cluster.settle(2)
+    check_copies(cluster, lab3, job)
     lab1.stop()
     assert downloaded(lab3, job) == {"model": "m\n"}
     assert ok(lab3, "logs", job) == "log"
@@ -114,7 +115,7 @@ def test_the_files_of_an_earlier_attempt_are_copied(cluster):
     job = lab1.submit("--on", "lab2", "--retries", "1", "--out", "out", "--", "sh", "-c",
                       "mkdir out; echo log | tee out/$GPL_ATTEMPT; [ $GPL_ATTEMPT = 2 ]")
     ok(lab1, "wait", job)
-    await_copies(lab1, job)
+    check_copies(cluster, lab1, job)
     lab2.stop()
     assert sorted(downloaded(lab1, job)) == ["out/1", "out/2"]
 

@@ -67,7 +67,7 @@ def description(peer, of):
         connection.settimeout(30)
         connection.connect(str(peer.state() / "peer.sock"))
         packed = f"{of:02x}" if of < 128 else f"cc{of:02x}" if of < 256 else f"cd{of:04x}"
-        hello, list_jobs = "01 9200 9200 930505c400", f"01 9201 9209 92 919400{packed}{packed}c3 c3"
+        hello, list_jobs = "01 9200 9200 930606c400", f"01 9201 9209 92 919400{packed}{packed}c3 c3"
         for payload in map(bytes.fromhex, (hello, list_jobs)):
             connection.sendall(struct.pack("<I", len(payload)) + payload)
             replies.read(5)  # the length and the format

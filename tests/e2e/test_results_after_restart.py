@@ -36,7 +36,6 @@ def test_files_that_a_reboot_caught_before_their_sync_are_not_presented_as_whole
 def test_an_outcome_that_only_a_void_log_had_is_reported_again_with_its_files(run, gpl):
     with Cluster(gpl, run.base, 2) as cluster:
         first, second = cluster.nodes
-        eventually(lambda: second.status()["feature_level"] >= 3, 20)
         gate = Gate(run)
         job = second.submit("--on", first.name, "--checkpoint", "ckpt", "--out", "model.pt", "--",
                             "sh", "-c", f"{gate.wait}; echo weights > model.pt")

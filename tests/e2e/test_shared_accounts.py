@@ -4,7 +4,7 @@ import shlex
 
 import pytest
 from container import poll
-from system_worker import CAPABILITIES, private_system
+from system_worker import LISTENER, private_system
 
 # lab2 has its own account table, and another user ID for eve.
 START_LAB2 = f"""
@@ -14,7 +14,9 @@ for file in gpl-accounts machine-id passwd; do mount --bind /run/lab2/$file /etc
 mount -t tmpfs none /run/lock
 sleep infinity >/dev/null 2>&1 &
 echo $! >/run/lab2/pid
-setpriv --reuid=gpl --regid=gpl --init-groups --inh-caps={CAPABILITIES} --ambient-caps={CAPABILITIES} \
+python3 -c {shlex.quote(LISTENER)} /run/lab2/helper.sock /usr/bin/gpl __helper >/dev/null
+mount --bind /run/lab2/helper.sock /run/gpl-helper.sock
+setpriv --reuid=gpl --regid=gpl --init-groups \
     env HOME=/var/lib/gpl gpl worker --join=127.0.0.1:7457 --listen 127.0.0.1:7458 --detach
 """
 # Results are cached for some seconds, so each test has its own users. Of lost, it knows only the ID.

@@ -22,7 +22,6 @@ def set_system_state(node, system, user="running"):
 
 
 def start_job(node, *options, script=TRAIN):
-    eventually(lambda: node.status()["feature_level"] >= 4)
     job = node.submit("--checkpoint", "ck", *options, "--", "sh", "-c", script)
     eventually(lambda: b"ready" in node("logs", str(job)).stdout)
     return job

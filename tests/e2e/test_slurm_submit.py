@@ -115,16 +115,6 @@ def test_an_option_overrides_a_directive_that_sets_the_same_amount(user):
     assert "GPU options disagree" in shell(user, "sbatch -H --allow-pending -G2 --gres=gpu:1 --wrap true 2>&1 >id")
 
 
-def test_directives_that_an_older_srun_would_ignore_need_level_4(gpl):
-    with machines(gpl, 1) as (old,):
-        old.write_config("max_feature_level = 3\n")
-        old.work_on()
-        for directive in "--ntasks-per-gpu=2", "--overcommit":
-            write_program(old.work / "job", f"#SBATCH {directive}\ncat")
-            assert "feature level 4" in refused(old, "submit", "--allow-pending", "job", code=125)
-        assert ok(old, "run", "--local", "--stdin", "job", input=b"text") == "text"
-
-
 def test_wait_returns_the_highest_exit_code_and_1_for_a_signal(user):
     shell(user, "sbatch -W -a 0,3,5 --wrap 'exit $SLURM_ARRAY_TASK_ID'", 5)
     shell(user, "sbatch -W --wrap 'kill -9 $$'", 1)

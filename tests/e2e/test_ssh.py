@@ -354,7 +354,7 @@ def test_adding_a_peer_again_only_starts_its_worker(site, laptop):
 @pytest.mark.parametrize("program, script, message", [
     ("bin/uname", '[ $1 = -n ] && echo spare || echo Darwin arm64', "spare runs Darwin arm64"),
     ("bin/cat", "head -c 1000", "wrong hash"),
-    ("home/.local/bin/gpl", OLD_GPL, "Upgrade or remove it")])
+    ("home/.local/bin/gpl", OLD_GPL, "does not run. Remove it")])
 def test_a_failed_installation_leaves_no_file(laptop, spare, program, script, message):
     write_script(spare.base / program, script)
     assert message in refused(laptop, "peers", "add", "ssh://spare")
@@ -368,7 +368,7 @@ def test_adding_can_be_repeated_after_the_worker_failed_to_start(laptop, spare):
     spare.write_config("")
     ok(laptop, "peers", "add", "ssh://spare")
     assert ok(laptop, "run", "--on", "spare", "--", "hostname") == "spare"
-    eventually(lambda: not spare.told("status")["active"])  # Its copy of the queue can lag.
+    assert not spare.told("status")["active"]
     ok(spare, "leave")
 
 

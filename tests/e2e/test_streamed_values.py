@@ -1,5 +1,4 @@
 """stream=True: large values of a call pass between the two programs without being stored."""
-import json
 
 import pytest
 from conftest import eventually
@@ -21,7 +20,6 @@ DOUBLE = """
 def separate(*machines):
     for machine in machines:
         machine.bash("mount -t tmpfs none /dev/shm", check=True)
-    eventually(lambda: json.loads(machines[0]("status", "--json").stdout)["feature_level"] >= 4)
 
 
 def test_values_stream_between_hosts_and_are_not_stored(pair):  # noqa: F811

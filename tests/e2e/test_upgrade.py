@@ -1,4 +1,4 @@
-"""Restarts and feature levels. tests/upgrade repeats the upgrade with the binaries of earlier releases."""
+"""Restarts of a worker. tests/upgrade repeats them with the binary of the last release."""
 import contextlib
 import json
 import os
@@ -11,11 +11,11 @@ import sys
 
 import pytest
 from capabilities import needs
-from cluster import Cluster
 from conftest import Peer, eventually
 from gates import Gate
 from held import submit_held
 from processes import alive
+from test_keeper_generations import OtherBuild
 
 pytestmark = pytest.mark.keeps_files
 
@@ -56,14 +56,7 @@ def worker(run):
     worker.end()
 
 
-@needs("uts_namespace")
-def test_a_new_cluster_has_its_feature_level_before_it_is_ready(run, gpl):
-    with Cluster(gpl, run.base, 1) as one:
-        log = one.nodes[0].log.read_text()
-        assert log.index("the feature level is now") < log.index("created cluster")
-
-
-def test_a_job_that_is_submitted_while_the_cluster_is_created_gets_the_newest_level(run, worker):
+def test_a_job_that_is_submitted_while_the_cluster_is_created_waits_for_the_worker(run, worker):
     gate = Gate(run)
     tool = run.bin / "nvidia-smi"
     tool.write_text(f"#!/bin/sh\n{gate.wait}\necho No devices were found; exit 6\n")
@@ -162,25 +155,85 @@ def test_restart_without_a_worker_fails(run):
     assert done.returncode == 1 and b"gpl worker --detach" in done.stderr
 
 
-@needs("uts_namespace")
-def test_the_level_rises_when_the_last_peer_allows_it(run):
-    version = ok(run, "--version").split()[1]
-    with Cluster(run.gpl, run.base, 2, ["max_feature_level = 1\n"]) as cluster:
-        first, second = cluster.nodes
-        job = submit_held(second, "--", "echo", "from level 1")
-        assert peers(second)["feature_level"] == 1
-        eventually(lambda: second.peers()["lab2"]["keeper_version"], what="that the keeper is connected")
-        assert [peer["keeper_version"] for peer in peers(second)["peers"]] == [None, version]
-        assert [line.split()[-1] for line in ok(second, "peers").splitlines()] == ["VERSION", version, version]
-        assert "feature level 1 (max_feature_level is set on lab1)" in ok(second, "doctor")
+def test_restart_includes_a_private_queue_that_was_moved_aside(run, worker):
+    ok(run, "wait", ok(run, "submit", "--", "true").strip())
+    ok(run, "key", "new")
+    run.write_config((run.config / "gpl" / "gpl.toml").read_text() + 'queue_idle_time = "1s"\n')
+    worker.start()
+    gate = Gate(run)
+    job = ok(run, "submit", "--peers", "private://", "--", "sh", "-c", gate.wait).strip()
+    done = run("worker", "restart")
+    assert done.returncode == 0 and done.stderr.count(b"has restarted") == 2, done.stderr
+    gate.open()
+    ok(run, "wait", "--peers", "private://", job)
+    eventually(lambda: all(process.name != "gpl-queue" for process in alive()))
 
-        first.place.write_config(f'mdns = false\nlisten = "{first.address()}"\n')
-        ok(first, "worker", "restart")
-        eventually(lambda: peers(second)["feature_level"] > 1)
-        ok(second, "release", job)
-        ok(second, "wait", job)
-        assert ok(second, "logs", job) == "from level 1\n"
-        assert "max_feature_level" not in ok(second, "doctor")
+
+# It has the arguments of a worker, and greets each client as a peer of protocol 5.
+OTHER_WORKER = r"""
+import contextlib, os, signal, socket
+if "CAN_RESTART" in os.environ:
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
+with socket.socket(socket.AF_UNIX) as listener:
+    listener.bind("peer.sock")
+    listener.listen()
+    print(flush=True)
+    while True:
+        with listener.accept()[0] as client, contextlib.suppress(OSError):
+            client.recv(4096)
+            client.sendall(b"\x0f\0\0\0\x01\x92\x00\x92\x00\x93\x01\x05\xc4\x050.4.0")
+"""
+
+
+@contextlib.contextmanager
+def other_worker(run, **variables):
+    [state] = run.state.glob("gpl/*")
+    (state / "worker").write_text(OTHER_WORKER)
+    (state / "peer.sock").unlink(missing_ok=True)
+    process = subprocess.Popen([sys.executable, "worker"], cwd=state, env=run.env | variables, stdout=subprocess.PIPE)
+    try:
+        process.stdout.readline()
+        yield process
+    finally:
+        process.kill()
+        process.communicate()
+
+
+@pytest.mark.parametrize("policy", ["retry", "fail"])
+def test_a_package_restarts_a_worker_of_another_protocol_only_if_no_job_needs_contact(run, worker, policy):
+    worker.start()
+    gate = Gate(run)
+    ok(run, "run", "--on-loss", policy, "--", "echo", "ended")
+    jobs = [ok(run, "submit", "--on-loss", each, "--", "sh", "-c", gate.wait).strip() for each in ("wait", policy)]
+    eventually(lambda: all(state_of(run, job) == "running" for job in jobs))
+    ok(run, "__service", "check-restart")
+    ok(run, "worker", "stop")
+    with other_worker(run, CAN_RESTART="1"):
+        done = run("__service", "check-restart")
+        assert done.returncode == 1 and done.stderr.endswith(f": {jobs[1]}\n".encode()), done.stderr
+        gate.open()
+        eventually(lambda: run("__service", "check-restart").returncode == 0)
+
+
+def test_restart_names_the_jobs_of_a_keeper_that_is_too_old_and_changes_nothing(run, peer):
+    gate = Gate(run)
+    job = ok(run, "submit", "--", "sh", "-c", gate.wait).strip()
+    eventually(lambda: state_of(run, job) == "running")
+    [path] = run.state.glob("gpl/*/keeper.sock")
+    OtherBuild(path, ok(run, "--version").split()[1], "0.3.0", protocol=11)
+    for command in (["worker", "restart"], ["__service", "check-upgrade"]):
+        done = run(*command)
+        assert done.returncode == 1 and f"running jobs: {job}. ".encode() in done.stderr, done.stderr
+    gate.open()
+    ok(run, "wait", job)
+    eventually(lambda: run("__service", "check-upgrade").returncode == 0)
+
+
+def test_restart_does_not_signal_a_worker_that_the_signal_would_kill(run, peer):
+    ok(run, "worker", "stop")
+    with other_worker(run) as process:
+        done = run("worker", "restart")
+        assert done.returncode == 1 and b"run 'gpl worker stop'" in done.stderr and process.poll() is None
 
 
 def test_a_job_that_starts_right_after_a_restart_knows_its_machine(run, worker):

@@ -53,13 +53,6 @@ def test_more_blank_lines_than_an_array_has_gaps_are_skipped_too(peer, run):
     assert sorted(lines(done.stdout)) == sorted(f"[{2 * task}] got x" for task in range(1100))
 
 
-def test_a_cluster_that_cannot_skip_all_blank_lines_runs_them_with_a_warning(run, worker):
-    run.write_config('mdns = false\nlisten = "127.0.0.1:0"\nmax_feature_level = 1\n')
-    worker.start()
-    done = run("run", "--each-line", "-", "--", "echo", "got", input=b"x\n\n" * 1100, timeout=300)
-    assert (done.returncode, len(lines(done.stdout))) == (0, 2200) and b"run with an empty argument" in done.stderr
-
-
 def test_a_trailing_space_is_kept_and_reported(peer, run):
     done = succeed(run, "run", "--each-line", "-", "--", "printf", r"<%s>\n", input=b"a \n")
     assert done.stdout == b"[0] <a >\n" and b"line 1: the trailing space" in done.stderr

@@ -55,7 +55,7 @@ def connected(machine, peer, key_file, purpose=noise_peer.CLIENT):
         def request(kind, *fields):
             wire.send_frame(question(1, kind, *fields))
             return unpack(wire.frame())[0][1]
-        request(HELLO, 1, 4, b"test")
+        request(HELLO, 6, 6, b"test")
         yield request
 
 

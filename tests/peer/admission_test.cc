@@ -95,7 +95,7 @@ TEST_CASE("a job that no peer can run is taken when it may wait for one that can
   CHECK(std::get<command::Submit>(admitted).placings.empty());
 }
 
-TEST_CASE("a job waits for a card of the nominal size only if every leader would place it there") {
+TEST_CASE("a job waits for a card of the nominal size") {
   Scene scene;
   PeerOffer offer = test::offer_named("lab2");
   offer.accelerators[0].memory_bytes = std::uint64_t{24564} << 20U;
@@ -103,8 +103,6 @@ TEST_CASE("a job waits for a card of the nominal size only if every leader would
   JobDescription job = wants_gpus(1);
   job.requirement.gpu_memory_bytes = std::uint64_t{24} << 30U;
   scene.submit(job, 1);
-  CHECK(std::holds_alternative<wire::Refused>(scene.ask(job, 2)));
-  REQUIRE(!scene.state.apply(command::SetFeatureLevel{4, now}).refused);
   CHECK(std::holds_alternative<command::Submit>(scene.ask(job, 2)));
 }
 

@@ -29,6 +29,18 @@ wire::Follow follow_of(JobId job) {
   follow.job = job;
   return follow;
 }
+/// As a peer passes it on.
+wire::Follow relayed_follow_of(JobId job) {
+  wire::Follow follow = follow_of(job);
+  follow.confirms = true;
+  return follow;
+}
+void end_with_results(SessionScene& scene, const Fence& attempt) {
+  scene.apply(command::Start{attempt, Instant{2}});
+  command::Report report = report_of(attempt, Exited{0}, Instant{3});
+  report.ends.front().results = TaskResults{.has_output = true, .has_files = true};
+  scene.apply(report);
+}
 wire::Position at(std::uint64_t offset) {
   return {TaskId{0}, AttemptId{1}, OutputStream::out, offset};
 }
@@ -44,7 +56,7 @@ TEST_CASE("output is asked of the peer that took the job, wherever it runs, and 
   const auto client = scene.connect();
   const std::uint32_t question = client->ask(follow_of(job));
   const auto [number, asked] = scene.asked<wire::Follow>(lab2);
-  CHECK(asked == follow_of(job));
+  CHECK(asked == relayed_follow_of(job));
   scene.at(lab2).say(number, wire::Output{at(0), "hello", 0});
   scene.until([&] { return client->output(question) == "hello"; });
   client->say(0, wire::Taken{question, 5});
@@ -73,7 +85,7 @@ TEST_CASE("while the peer that took the job is away its output is asked where it
   scene.place(job, lab3);
   const auto client = scene.connect();
   client->ask(follow_of(job));
-  CHECK(scene.asked<wire::Follow>(lab3).second == follow_of(job));
+  CHECK(scene.asked<wire::Follow>(lab3).second == relayed_follow_of(job));
 }
 
 TEST_CASE("a follow that nobody can answer yet waits, and is asked when somebody can") {
@@ -85,7 +97,7 @@ TEST_CASE("a follow that nobody can answer yet waits, and is asked when somebody
   CHECK(client->count(question) == 0);
   scene.refusal_of(*client, wire::Follow{follow_of(JobId{99})});
   scene.link(lab2);
-  CHECK(scene.asked<wire::Follow>(lab2).second == follow_of(job));
+  CHECK(scene.asked<wire::Follow>(lab2).second == relayed_follow_of(job));
   CHECK(client->count(question) == 0);
 }
 
@@ -172,13 +184,13 @@ TEST_CASE("what a job made elsewhere is told, fetched and forgotten where it is"
   scene.link(lab2);
   const JobId job = scene.submit(self);
   const Fence fence = scene.place(job, lab2);
-  scene.storage->attempts().take_mirror(fence, job, TaskId{0}, lab2);
-  scene.end(fence, Exited{0});
+  end_with_results(scene, fence);
   const auto client = scene.connect();
   const std::uint32_t question = client->ask(wire::AskResults{job, {}});
   wire::ResultFile file;
   file.path = "model.bin";
   file.size_bytes = 7;
+  file.attempt = fence;
   scene.at(lab2).say(scene.asked<wire::AskResults>(lab2).first,
                      wire::Results{{file}, Instant{1000}});
   CHECK(client->await<wire::Results>(question) == wire::Results{{file}, Instant{1000}});
@@ -217,7 +229,7 @@ TEST_CASE("what another peer knows of a job is told with what is known here") {
   SessionScene scene;
   scene.link(lab2);
   const JobId job = scene.submit(self);
-  scene.end(scene.place(job, lab2), Exited{0});
+  end_with_results(scene, scene.place(job, lab2));
   const auto client = scene.connect();
   const std::uint32_t question =
       client->ask(wire::ListJobs{{{wire::JobQuery::Which::range, job, job, true}}, true});
@@ -234,12 +246,15 @@ TEST_CASE("of a file that two attempts made the later one's is told and fetched"
   SessionScene scene;
   scene.link(lab2);
   scene.link(lab3);
-  const JobId job = scene.submit(self);
+  JobDescription retried;
+  retried.spec.command = {"true"};
+  retried.on_loss = OnLoss::retry;
+  const JobId job =
+      *scene.apply(command::Submit{{9, 99}, {"", self, 0}, retried, {}, Instant{1}}).job;
   const Fence first = scene.place(job, lab2);
-  const Fence second{first.epoch, AttemptId{first.attempt.value + 1}};
-  scene.storage->attempts().take_mirror(first, job, TaskId{0}, lab2);
-  scene.storage->attempts().take_mirror(second, job, TaskId{0}, lab3);
-  scene.end(first, Exited{0});
+  scene.end(first, Lost{});
+  const Fence second = scene.place(job, lab3);
+  end_with_results(scene, second);
   const auto client = scene.connect();
   const std::uint32_t question = client->ask(wire::AskResults{job, {}});
   wire::ResultFile file;
@@ -340,8 +355,7 @@ TEST_CASE("results that a peer cannot tell now are reported as missing") {
   SessionScene scene;
   const JobId job = scene.submit(self);
   const Fence fence = scene.place(job, lab2);
-  scene.storage->attempts().take_mirror(fence, job, TaskId{0}, lab2);
-  scene.end(fence, Exited{0});
+  end_with_results(scene, fence);
   scene.at(lab2).reachable = false;
   const auto client = scene.connect();
   CHECK(client->ask_for<wire::Results>(wire::AskResults{job, {}}).lacking.find("lab2") !=
@@ -352,7 +366,7 @@ TEST_CASE("what a job made is asked of who ran it, also when no copy here tells 
   SessionScene scene;
   scene.link(lab2);
   const JobId job = scene.submit(self);
-  scene.end(scene.place(job, lab2), Exited{0});
+  end_with_results(scene, scene.place(job, lab2));
   const auto client = scene.connect();
   const std::uint32_t question = client->ask(wire::AskResults{job, {}});
   wire::ResultFile file;
@@ -364,7 +378,7 @@ TEST_CASE("what a job made is asked of who ran it, also when no copy here tells 
 TEST_CASE("of a job that ran nobody knows where, results are not said to be none") {
   SessionScene scene;
   const JobId job = scene.submit(self);
-  scene.end(scene.place(job, lab2), Exited{0});
+  end_with_results(scene, scene.place(job, lab2));
   const auto client = scene.connect();
   const std::string message = client->ask_for<wire::Results>(wire::AskResults{job, {}}).lacking;
   CHECK(message.find("lab2") != std::string::npos);

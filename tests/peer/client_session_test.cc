@@ -38,19 +38,33 @@ TEST_CASE("a client is greeted first") {
   PeerScene scene;
   const auto client = scene.connect();
   const auto hello = client->await<wire::Hello>(0);
-  CHECK(hello.oldest_protocol <= wire::client_protocol);
-  CHECK(hello.newest_protocol >= wire::client_protocol);
+  CHECK(hello.oldest_protocol <= wire::protocol);
+  CHECK(hello.newest_protocol >= wire::protocol);
   CHECK_FALSE(hello.version.empty());
 }
 
-TEST_CASE("a client of another protocol is told which this peer knows, and then left") {
+TEST_CASE("a later client is told which this peer knows, and then left") {
   PeerScene scene;
   const auto client = scene.connect(false);
-  client->say(0, wire::Hello{wire::client_protocol + 1, wire::client_protocol + 9, "99.0"});
+  client->say(0, wire::Hello{wire::protocol + 1, wire::protocol + 9, "99.0"});
   client->say(1, wire::AskCluster{});
   scene.until([&] { return client->closed(); });
   REQUIRE(client->told<wire::Hello>(0).size() == 1);
-  CHECK(client->told<wire::Hello>(0)[0].newest_protocol == wire::client_protocol);
+  CHECK(client->told<wire::Hello>(0)[0].newest_protocol == wire::protocol);
+  CHECK(client->count(1) == 0);
+}
+
+TEST_CASE("an earlier client is refused with both versions and the upgrade step") {
+  PeerScene scene;
+  const auto client = scene.connect(false);
+  client->say(0, wire::Hello{1, wire::protocol - 1, "0.4.0"});
+  client->say(1, wire::AskCluster{});
+  scene.until([&] { return client->closed(); });
+  const wire::Refused refused = client->told<wire::Refused>(0).at(0);
+  CHECK(refused.message.contains("runs gpl " GPL_VERSION ", but this client is gpl 0.4.0"));
+  CHECK(refused.message.contains("install gpl " GPL_VERSION));
+  // It tries its other peers, and the first release can decode the refusal.
+  CHECK_FALSE(*refused.is_final);
   CHECK(client->count(1) == 0);
 }
 
@@ -161,9 +175,9 @@ TEST_CASE("a held job waits until it is released") {
         ->ask_for<wire::JobList>(
             wire::ListJobs{{{wire::JobQuery::Which::range, job, job, true}}, true})
         .jobs.at(0)
-        .state;
+        .status.state;
   };
-  CHECK(state() == "held");
+  CHECK(state() == JobState::held);
   client->ask_for<wire::Done>(wire::ReleaseJob{job});
   scene.begin(job);
   scene.keeper->end(*scene.keeper->running(job), Exited{0});

@@ -113,6 +113,7 @@ TEST_CASE("what a command did is told after it was applied, to who proposed it")
   Scene scene;
   scene.open(true);
   scene.lead();
+  REQUIRE(scene.propose(command::SetEpoch{0, Instant{1}}).ok());  // the cut precedes it
   scene.told.clear();
   std::vector<std::uint64_t> jobs;
   for (std::uint64_t request = 1; request <= 3; ++request) {
@@ -133,6 +134,7 @@ TEST_CASE("a command that is refused says so, and changes nothing") {
   Scene scene;
   scene.open(true);
   scene.lead();
+  REQUIRE(scene.propose(submit(1)).ok());
   const std::uint64_t before = scene.consensus->state()->digest();
   const auto applied = scene.propose(command::Hold{JobId{99}, Instant{1}});
   REQUIRE(applied.ok());

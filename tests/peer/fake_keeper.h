@@ -9,6 +9,7 @@
 #include <variant>
 #include <vector>
 
+#include "gpl/attempt/keeper_files.h"
 #include "gpl/config/folders.h"
 #include "gpl/net/connection.h"
 #include "gpl/net/listener.h"
@@ -22,8 +23,9 @@ namespace gpl::peer::test {
 /// says what it is told to. Of two peers the later one counts.
 class FakeKeeper {
  public:
-  FakeKeeper(posix::Loop& loop, const std::string& state_folder) : loop_(loop) {
-    const auto path = config::socket_path(state_folder, "keeper.sock");
+  FakeKeeper(posix::Loop& loop, const std::string& state_folder, std::uint32_t generation = 0)
+      : loop_(loop) {
+    const auto path = attempt::keeper_socket_path(state_folder, generation);
     REQUIRE(path.ok());
     auto listener = net::Listener::listen_unix(
         loop, path.value(), 0600,

@@ -25,7 +25,7 @@ class FarPeer {
 
   bool reachable = true;
   bool greets = true;
-  std::uint32_t protocol = wire::client_protocol;
+  std::uint32_t protocol = wire::protocol;
   /// Answers by itself when set.
   std::function<void(std::uint32_t question, const wire::Question&)> answers;
   std::vector<wire::ClientMessage> heard;  ///< but for hellos

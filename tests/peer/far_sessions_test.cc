@@ -197,7 +197,7 @@ TEST_CASE("who is told of a lost connection may ask anew, and forget what was to
 
 TEST_CASE("a peer that shares no protocol is told of in words that name both versions") {
   Scene scene;
-  scene.peer.protocol = wire::client_protocol + 1;
+  scene.peer.protocol = wire::protocol + 1;
   (void)scene.ask(wire::AskHealth{});
   scene.until([&] { return scene.errors.size() == 1; });
   CHECK(scene.errors[0].message.find("the peer runs gpl test") != std::string::npos);

@@ -92,7 +92,7 @@ TEST_CASE("a client that comes back gets no byte twice") {
   CHECK(scene.follower->finished());
 }
 
-TEST_CASE("an attempt that is discarded while it is followed ends the output, not the question") {
+TEST_CASE("an attempt that is discarded while it is followed is reported as no longer stored") {
   Scene scene;
   const JobId job = scene.submit();
   const Fence fence = scene.run(job);
@@ -103,7 +103,7 @@ TEST_CASE("an attempt that is discarded while it is followed ends the output, no
   CHECK_FALSE(scene.follower->finished());
   scene.attempts.discarded(fence);
   run_ready(*scene.loop);
-  CHECK(scene.told<wire::JobEnded>().size() == 1);
+  CHECK(scene.told<wire::Refused>().at(0).message.contains("no longer stored"));
   CHECK(scene.follower->finished());
 }
 
@@ -257,7 +257,7 @@ TEST_CASE("output of a job that has run and that nobody has any more is said to 
   Scene scene;
   const JobId job = scene.submit();
   const Fence fence = scene.run(job);
-  scene.end(job, fence, Exited{0}, 0);
+  scene.end(job, fence, Exited{0}, 4);
   scene.attempts.discarded(fence);
   wire::Follow question;
   question.job = job;

@@ -133,7 +133,9 @@ struct FollowerScene {
   void end(JobId job, const Fence& fence, Outcome outcome, std::uint64_t out,
            std::uint64_t err = 0) {
     apply(command::Start{fence, Instant{2}});
-    apply(report_of(fence, outcome, Instant{3}, false));
+    command::Report report = report_of(fence, outcome, Instant{3}, false);
+    report.ends.front().results->has_output = out + err > 0;
+    apply(report);
     attempts.take(wire::from_keeper::Ended{job, task0, {fence, Instant{2}, outcome, Instant{3}}});
     grew(fence, out, err, true);
   }

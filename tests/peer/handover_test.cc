@@ -19,13 +19,7 @@ struct HandoverScene : SessionScene {
   static constexpr PeerId other_spot{72};
 
   HandoverScene() {
-    PeerOffer offer;
-    for (const PeerId peer : {self, lab2, lab3}) {
-      offer = state().find_peer(peer)->offer;
-      offer.feature_level = 3;
-      apply(command::PeerUp{peer, "life", "life", offer, Instant{1}});
-    }
-    apply(command::SetFeatureLevel{3, Instant{1}});
+    PeerOffer offer = state().find_peer(lab3)->offer;
     for (const PeerId peer : {spot, other_spot}) {
       const std::string bytes(public_key_bytes, static_cast<char>(peer.value));
       offer.name = "spot" + std::to_string(peer.value);

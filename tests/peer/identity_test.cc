@@ -105,10 +105,21 @@ TEST_CASE("a damaged identity is nobody") {
 
 TEST_CASE("an identity of a later gpl is left to that one") {
   const TemporaryFolder folder;
-  folder.write("peer/identity", std::string("form=2\0", 7));
+  folder.write("peer/identity", std::string("form=3\0", 7));
   const auto read = gpl::peer::read_identity(folder.path());
   REQUIRE(!read.ok());
   CHECK(read.error().code == Code::unsupported);
+}
+
+TEST_CASE("an identity of an earlier gpl gets a form that it refuses, and stays the same") {
+  const TemporaryFolder folder;
+  const Identity identity = founded(folder.path());
+  const std::string current = folder.read("peer/identity");
+  REQUIRE(current.starts_with("form=2"));
+  folder.write("peer/identity", "form=1" + current.substr(6));
+  CHECK(gpl::peer::read_identity(folder.path()).value() == identity);
+  gpl::peer::lock_out_earlier_releases(folder.path());
+  CHECK(folder.read("peer/identity") == current);
 }
 
 TEST_CASE("draining is said and taken back") {

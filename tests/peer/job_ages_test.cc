@@ -92,7 +92,6 @@ TEST_CASE("a long job that has just ended is the latest, whatever its number and
 
 TEST_CASE("the cluster's history limit replaces the week") {
   AgesScene scene;
-  scene.cluster.fine(command::SetFeatureLevel{4, scene.cluster.now()});
   scene.ended(Instant{5});
   scene.look(0);
   scene.cluster.fine(
@@ -132,7 +131,6 @@ TEST_CASE("ages outlive the process, and those of forgotten jobs whose files are
 
 TEST_CASE("calls push only calls out of the history, and other jobs push out both") {
   AgesScene scene;
-  scene.cluster.fine(command::SetFeatureLevel{5, scene.cluster.now()});
   scene.cluster.fine(command::SetHistoryLimits{{}, 1000, scene.cluster.now()});
   JobDescription call = one_task();
   call.spec.calls = "";

@@ -54,7 +54,7 @@ TEST_CASE("a command that nobody waits for any more is ended") {
 TEST_CASE("commands are lost with the keeper") {
   Scene scene;
   scene.exec();
-  scene.calls.keeper_lost();
+  scene.calls.keeper_lost([](const Fence&) { return true; });
   REQUIRE(scene.ended.has_value());
   CHECK(std::holds_alternative<Lost>(*scene.ended));
 }

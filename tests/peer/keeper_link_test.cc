@@ -47,6 +47,52 @@ struct Scene {
 
 const wire::to_keeper::Signal word{{1, {4}}, 15};
 
+/// A link to a keeper of this build, and to an earlier one that runs the first of two tasks.
+struct UpgradedScene : Scene {
+  const Fence running{1, {4}, {0}};
+  const Fence waiting{1, {4}, {1}};
+  std::optional<FakeKeeper> earlier{std::in_place, *loop, state.path()};
+  FakeKeeper own{*loop, state.path(), 1};
+
+  UpgradedScene() {
+    std::filesystem::create_directory(state / "attempts");
+    state.write("attempts/exits", "");
+    state.write("attempts/exits.1", "");
+    earlier->hello.version = "0.0.1";
+    earlier->greeted = [this] {
+      earlier->say(wire::from_keeper::Running{running, JobId{1}, running.task, Instant{1}});
+      earlier->say(wire::from_keeper::Running{waiting, JobId{1}, waiting.task, std::nullopt});
+      earlier->say(wire::from_keeper::Listed{{{1, {4}, {6}}}});
+    };
+    own.greeted = [this] { own.say(wire::from_keeper::Listed{}); };
+    own.message = [this](const wire::PeerToKeeper& message) {
+      if (!std::holds_alternative<wire::to_keeper::Recover>(message)) return;
+      own.say(own.hello);
+      own.say(wire::from_keeper::Listed{{{1, {4}, {2}}}});
+    };
+    link->start();
+    until([&] { return messages.size() == 3; });
+  }
+
+  /// Returns once both keepers have all that was sent to them.
+  void send(const wire::PeerToKeeper& message) {
+    using Barrier = wire::to_keeper::DropRecords;
+    const std::size_t before = own.heard<Barrier>().size();
+    link->send(message);
+    link->send(Barrier{});
+    until([&] {
+      return own.heard<Barrier>().size() > before && earlier->heard<Barrier>().size() > before;
+    });
+  }
+  void start(const Fence& fence, AttemptId slot = {}) {
+    wire::to_keeper::Start request;
+    request.order.fence = fence;
+    request.order.job = JobId{1};
+    request.order.slot = slot;
+    send(request);
+  }
+};
+
 }  // namespace
 
 TEST_CASE("a keeper that runs is found, greeted, and talked with") {
@@ -175,6 +221,60 @@ TEST_CASE("a keeper that was retired is not looked for again") {
   CHECK_FALSE(scene.loop->run_one(milliseconds(50)));  // nothing is tried any more
   CHECK(scene.notes.empty());
   CHECK_FALSE(std::filesystem::exists(scene.state / "keeper.log"));
+}
+
+TEST_CASE("an earlier keeper is retired, and its attempts are listed with the new keeper's") {
+  UpgradedScene scene;
+  CHECK(scene.changes == std::vector<bool>{true});
+  CHECK(scene.link->hello()->version == GPL_VERSION);
+  CHECK(scene.link->outdated() == RetiringKeeper{"0.0.1"});
+  CHECK(std::get<wire::from_keeper::Listed>(scene.messages.back()).marks.back().task == TaskId{6});
+  CHECK(scene.own.heard<wire::to_keeper::Recover>() ==
+        std::vector{wire::to_keeper::Recover{{}, {scene.running, scene.waiting}}});
+  scene.send(wire::to_keeper::Watch{});
+  CHECK(scene.earlier->heard<wire::to_keeper::Retire>().size() == 1);
+  CHECK(scene.own.heard<wire::to_keeper::Retire>().empty());
+  CHECK(scene.earlier->heard<wire::to_keeper::End>() ==
+        std::vector{wire::to_keeper::End{scene.waiting, true}});
+}
+
+TEST_CASE("an earlier keeper gets leases, shutdowns and its attempts' messages, but no new work") {
+  namespace to = wire::to_keeper;
+  UpgradedScene scene;
+  for (const wire::PeerToKeeper& message : std::vector<wire::PeerToKeeper>{
+           word, to::Current{}, to::ShutDown{}, to::OfferChanged{}, to::Staged{scene.waiting, ""}})
+    scene.send(message);
+  scene.start({1, {5}});
+  for (const FakeKeeper* keeper : {&*scene.earlier, &scene.own}) {
+    const std::size_t if_own = keeper == &scene.own ? 1 : 0;
+    CHECK(keeper->heard<to::Current>().size() == 1);
+    CHECK(keeper->heard<to::ShutDown>().size() == 1);
+    CHECK(keeper->heard<to::Signal>().size() == 1 - if_own);
+    CHECK(keeper->heard<to::Start>().size() == if_own);
+    CHECK(keeper->heard<to::Staged>().size() == if_own);
+    CHECK(keeper->heard<to::OfferChanged>().size() == if_own);
+  }
+}
+
+TEST_CASE("a task that would run beside an earlier keeper's in its assignment or slot is revoked") {
+  using wire::to_keeper::End;
+  UpgradedScene scene;
+  scene.start({1, {4}, {2}});
+  scene.start({1, {5}}, AttemptId{3});
+  CHECK(scene.own.heard<End>() ==
+        std::vector{End{{1, {4}, {2}}, true, {}, JobId{1}}, End{{1, {5}}, true, {}, JobId{1}}});
+  scene.start({1, {7}}, AttemptId{6});
+  CHECK(scene.own.heard<wire::to_keeper::Start>().size() == 1);
+}
+
+TEST_CASE("the new keeper takes over from one that has exited, on the same connection") {
+  UpgradedScene scene;
+  scene.earlier.reset();
+  scene.until([&] { return scene.changes.size() == 3; });
+  CHECK(scene.own.heard<wire::to_keeper::Recover>().back() == wire::to_keeper::Recover{{0}, {}});
+  CHECK(scene.own.connections() == 1);
+  CHECK_FALSE(scene.link->outdated());
+  CHECK(scene.notes.empty());
 }
 
 }  // TEST_SUITE("keeper link")

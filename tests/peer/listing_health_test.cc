@@ -32,14 +32,8 @@ gpl::Accelerator card(int index, bool usable, std::vector<std::string> problems 
 }  // namespace
 
 TEST_CASE("a keeper that is not connected is a failure") {
-  CHECK(keeper_row("0.5.0", std::nullopt).level == Level::fail);
-  CHECK(keeper_row("0.5.0", "0.5.0") == HealthRow{Level::ok, "keeper", "connected, version 0.5.0"});
-}
-
-TEST_CASE("a keeper of another version is told as such, and is fine") {
-  const HealthRow row = keeper_row("0.5.0", "0.4.0");
-  CHECK(row.level == Level::ok);
-  CHECK(row.text.starts_with("connected, version 0.4.0. It is replaced by version 0.5.0"));
+  CHECK(keeper_row(std::nullopt).level == Level::fail);
+  CHECK(keeper_row("0.5.0") == HealthRow{Level::ok, "keeper", "connected, version 0.5.0"});
 }
 
 TEST_CASE("a log that takes no more says why") {

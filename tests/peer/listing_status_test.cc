@@ -1,10 +1,10 @@
-// The typed fields of a job summary, and the text that clients of gpl 0.1.0 parse instead.
+// The typed fields of a job summary.
 #include <doctest/doctest.h>
 
 #include <string>
 
 #include "core/state_fixture.h"
-#include "gpl/wire/status_fields.h"
+#include "gpl/wire/client_message.h"
 #include "peer/clients/status/listing.h"
 
 namespace gpl::test::listing_status {
@@ -16,14 +16,7 @@ wire::JobSummary listed(Cluster& cluster, JobId job) {
   return gpl::peer::summarise(cluster.state, job, {}, cluster.now());
 }
 
-JobStatus typed_status(Cluster& cluster, JobId job) { return *listed(cluster, job).status; }
-
-/// The status that a client derives from the text alone.
-JobStatus status_from_text(Cluster& cluster, JobId job) {
-  wire::JobSummary summary = listed(cluster, job);
-  summary.status = JobStatus{};
-  return wire::status_of(summary);
-}
+JobStatus typed_status(Cluster& cluster, JobId job) { return listed(cluster, job).status; }
 
 }  // namespace
 
@@ -69,50 +62,33 @@ TEST_CASE("a failed job waits for its retry delay") {
   CHECK(typed_status(cluster, job1) == JobStatus{JobState::queued, JobReason::retry_delay});
 }
 
-TEST_CASE("a job that no keeper supports waits for a keeper upgrade") {
-  Cluster cluster;
-  cluster.fine(command::SetFeatureLevel{newest_feature_level, cluster.now()});
-  for (const PeerId id : {lab1, lab2}) {
-    // No job option is newer than the oldest keeper yet, so level 0 stands for such a keeper.
-    command::PeerUp up = cluster.up(id);
-    up.offer.retiring_keeper = RetiringKeeper{"0.0.1", 0};
-    cluster.fine(up);
-  }
-  cluster.add(one_task());
-  CHECK(typed_status(cluster, job1) == JobStatus{JobState::queued, JobReason::keeper_upgrade});
-}
-
-TEST_CASE("a job on an unreachable peer reports lost contact to old and new clients") {
+TEST_CASE("a job on an unreachable peer reports lost contact") {
   Cluster cluster;
   cluster.run(one_task());
   cluster.fine(command::PeerDown{lab1, cluster.now()});
   const JobStatus expected{JobState::running, JobReason::lost_contact};
   CHECK(typed_status(cluster, job1) == expected);
-  CHECK(status_from_text(cluster, job1) == expected);
   CHECK(listed(cluster, job1).why == "lost contact with lab1 0s ago");
 }
 
-TEST_CASE("an array stopped by --max-failures reports that to old and new clients") {
+TEST_CASE("an array stopped by --max-failures reports that") {
   Cluster cluster;
   JobDescription job = array_of(3);
   job.max_failures = 1;
   cluster.end(cluster.add(job), Exited{1});
   const JobStatus expected{JobState::ended, JobReason::max_failures};
   CHECK(typed_status(cluster, job1) == expected);
-  CHECK(status_from_text(cluster, job1) == expected);
   CHECK(listed(cluster, job1).why == "stopped by --max-failures");
 }
 
-TEST_CASE("the checkpoint state is reported to old and new clients") {
+TEST_CASE("the checkpoint state is reported") {
   Cluster cluster;
   JobDescription job = one_task();
   job.checkpoint.emplace().folder = "ckpt";
   const Fence attempt = cluster.run(job);
   CHECK(typed_status(cluster, job1).checkpoint == CheckpointState::not_saved);
-  CHECK(status_from_text(cluster, job1).checkpoint == CheckpointState::not_saved);
   cluster.fine(command::Checkpoint{attempt, std::string(32, 'c'), job.tree, {lab1}, cluster.now()});
   CHECK(typed_status(cluster, job1).checkpoint == CheckpointState::saved);
-  CHECK(status_from_text(cluster, job1).checkpoint == CheckpointState::saved);
   CHECK(listed(cluster, job1).checkpoint == "saved 0s ago, on lab1");
 }
 
@@ -125,13 +101,12 @@ TEST_CASE("an array keeps its start time between two tasks") {
   cluster.fine(start);
   cluster.fine(cluster.report(first, Exited{0}));
   const wire::JobSummary between = listed(cluster, job1);
-  CHECK(between.status->state == JobState::queued);
+  CHECK(between.status.state == JobState::queued);
   CHECK(between.started_at == start.at);
 }
 
 TEST_CASE("the user field is set only for a job submitted with a client key") {
   Cluster cluster;
-  cluster.fine(command::SetFeatureLevel{3, cluster.now()});
   JobDescription job = one_task();
   job.submitted_by = std::string("ana@laptop");
   cluster.add(job);

@@ -69,7 +69,7 @@ TEST_CASE("a queued job tells its place by priority, then age, and for what it w
   cluster.add(asking);
   cluster.add(with_priority(1));
   const JobSummary first = summary_of(cluster, job3);
-  CHECK(first.state == "queued");
+  CHECK(first.status.state == gpl::JobState::queued);
   CHECK(first.position == 1);
   CHECK(first.why == "waiting for a free peer");
   CHECK(summary_of(cluster, job1).position == 2);
@@ -111,12 +111,12 @@ TEST_CASE("held and blocked jobs have no place in the queue") {
   Cluster cluster;
   cluster.add(held_job());
   const JobSummary held = summary_of(cluster, job1);
-  CHECK(held.state == "held");
+  CHECK(held.status.state == gpl::JobState::held);
   CHECK(held.why == "held");
   CHECK(held.position == 0);
   cluster.add(after(one_task(), {{job1, gpl::After::ok}}));
   const JobSummary blocked = summary_of(cluster, job2);
-  CHECK(blocked.state == "blocked");
+  CHECK(blocked.status.state == gpl::JobState::blocked);
   CHECK(blocked.why == "waiting for job 1");
   CHECK(blocked.position == 0);
   cluster.add(after(one_task(), {{job1, gpl::After::ok}, {job2, gpl::After::ok}}));
@@ -128,13 +128,13 @@ TEST_CASE("a job that is placed starts, then runs, where its devices are") {
   cluster.add(one_task());
   const auto fence = cluster.run(job1, task(0), claims({card(0), slice("MIG-b")}), lab2).front();
   const JobSummary starting = summary_of(cluster, job1);
-  CHECK(starting.state == "starting");
+  CHECK(starting.status.state == gpl::JobState::starting);
   CHECK(starting.where == std::vector<std::string>{"lab2 cuda:0 cuda:2 1g"});
   CHECK(!starting.started_at);
   CHECK(starting.running == 1);
   cluster.fine(gpl::command::Start{fence, Instant{50'000}});
   const JobSummary running = summary_of(cluster, job1);
-  CHECK(running.state == "running");
+  CHECK(running.status.state == gpl::JobState::running);
   CHECK(running.started_at == Instant{50'000});
   CHECK(running.position == 0);
   CHECK(running.why.empty());
@@ -153,7 +153,7 @@ TEST_CASE("an array runs where its tasks do, each place once, since its first st
   const auto third = cluster.run(job1, task(4), cpus(1), lab1);
   cluster.fine(gpl::command::Start{third.front(), Instant{70'000}});
   const JobSummary summary = summary_of(cluster, job1);
-  CHECK(summary.state == "running");
+  CHECK(summary.status.state == gpl::JobState::running);
   CHECK(summary.where == std::vector<std::string>{"lab1", "lab2"});
   CHECK(summary.started_at == Instant{50'000});
   CHECK(summary.tasks == 10);
@@ -192,7 +192,7 @@ TEST_CASE("an ended job tells the outcome of its failing task of lowest number")
   CHECK(!summary_of(cluster, job1).outcome);
   cluster.fine(cluster.report(fences[1], Exited{7}));
   const JobSummary summary = summary_of(cluster, job1);
-  CHECK(summary.state == "ended");
+  CHECK(summary.status.state == gpl::JobState::ended);
   CHECK(summary.outcome == gpl::Outcome(Exited{7}));
   CHECK(summary.succeeded == 1);
   CHECK(summary.failed == 2);

@@ -212,16 +212,16 @@ TEST_CASE("peers are told by name, with their state and what they lend") {
   auto status = status_of(cluster);
   REQUIRE(status.peers.size() == 3);
   CHECK(status.peers[0].view.name == "lab1");
-  CHECK(status.peers[0].state == "unreachable");
+  CHECK(status.peers[0].state == gpl::wire::PeerState::unreachable);
   CHECK(status.peers[0].view.unreachable_since);
   CHECK(status.peers[1].id == lab2);
-  CHECK(status.peers[1].state == "up");
+  CHECK(status.peers[1].state == gpl::wire::PeerState::up);
   CHECK(status.peers[1].view.closed == "available from 20:00 to 08:00");
   CHECK(status.peers[1].cpus_lent == 8);
   CHECK(status.peers[1].memory_lent_bytes == 100);
   CHECK(status.peers[1].up_at == cluster.state.find_peer(lab2)->up_at);
   CHECK(status.peers[2].view.name == "lab3");
-  CHECK(status.peers[2].state == "drained");
+  CHECK(status.peers[2].state == gpl::wire::PeerState::drained);
 }
 
 TEST_CASE("a peer is draining as long as something runs there") {
@@ -230,7 +230,7 @@ TEST_CASE("a peer is draining as long as something runs there") {
   cluster.run(job1, task(0), claims({card(1)}), lab2);
   close(cluster, lab2, "draining");
   const auto status = status_of(cluster);
-  CHECK(status.peers[1].state == "draining");
+  CHECK(status.peers[1].state == gpl::wire::PeerState::draining);
   REQUIRE(status.peers[1].view.holds.size() == 1);
   CHECK(status.peers[1].view.holds[0].holder == "job 1");
 }

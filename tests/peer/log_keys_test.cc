@@ -14,15 +14,9 @@ using gpl::peer::test::SessionScene;
 
 namespace {
 
-/// A cluster at the newest level, and a spec with values to hide.
+/// A cluster, and a spec with values to hide.
 struct LogKeyScene : SessionScene {
   LogKeyScene() {
-    for (const PeerId id : {self, lab2, lab3}) {
-      PeerOffer offer = state().find_peer(id)->offer;
-      offer.feature_level = newest_feature_level;
-      apply(command::PeerUp{id, "life", "life", offer, Instant{1}});
-    }
-    apply(command::SetFeatureLevel{newest_feature_level, Instant{1}});
     plain.command = {"true"};
     plain.env = {{"A", "one"}, {"EMPTY", ""}};
     plain.calls = std::string("a\0b", 3);

@@ -144,6 +144,12 @@ struct Member {
     if (!proposed.ok()) FAIL(proposed.error().message);
     return proposed.value();
   }
+  /// Commits a first command, and so the cut that precedes it.
+  void pass_cut() {
+    propose({command::SetEpoch{0, Instant{1}}});
+    settle();
+    applied.clear();
+  }
   /// The indices of what was applied.
   std::vector<raft::Index> applied_indices() const {
     std::vector<raft::Index> indices;

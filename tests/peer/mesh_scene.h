@@ -19,6 +19,7 @@
 #include "gpl/posix/socket.h"
 #include "gpl/posix/tcp_sockets.h"
 #include "gpl/wire/codec.h"
+#include "gpl/wire/session_message.h"
 #include "peer/cluster/links/mesh.h"
 #include "temporary_folder.h"
 
@@ -221,6 +222,7 @@ inline wire::LinkHello hello_of(std::uint64_t id, std::uint64_t process, std::ui
   hello.cluster = cluster;
   hello.name = "hand" + std::to_string(id);
   hello.version = "9.9";
+  hello.protocol = wire::protocol;
   hello.process = process;
   hello.port = port;
   return hello;

@@ -76,7 +76,6 @@ TEST_CASE("connections that wait for the same dial are each accepted once") {
   three.say(wire::Ping{3});
   CHECK(two.wait_for<wire::Pong>().number == 2);
   CHECK(three.wait_for<wire::Pong>().number == 3);
-  one.mesh->set_feature_level(first_feature_level);
   CHECK(one.mesh->up().size() == 3);
   CHECK(one.downs.empty());
 }

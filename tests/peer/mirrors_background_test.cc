@@ -29,6 +29,12 @@ Fence start_background_copy(MirrorsScene& scene, std::uint64_t task = 0) {
   return fence;
 }
 
+/// The worker has no records, so each attempt is requested by itself.
+void decline_records(MirrorsScene& scene) {
+  scene.peer.say(scene.followed(), wire::AttemptOver{});
+  scene.peer.heard.clear();
+}
+
 void await_state(MirrorsScene& scene, const Fence& fence, Mirrors::CopyState state) {
   scene.until([&] { return scene.mirrors->state_of(fence) == state; });
 }
@@ -41,6 +47,7 @@ TEST_CASE("a background copy is readable only once it is complete") {
   SUBCASE("a small one") {}
   SUBCASE("a large one") { text.assign(100'000, 'x'); }
   const Fence fence = start_background_copy(scene);
+  decline_records(scene);
   scene.say_output(scene.followed(), text);
   run_ready(*scene.loop);
   CHECK(scene.attempts->find(fence) == nullptr);
@@ -55,6 +62,7 @@ TEST_CASE("a background copy is readable only once it is complete") {
 TEST_CASE("a background copy that fails leaves nothing behind") {
   MirrorsScene scene;
   const Fence fence = start_background_copy(scene);
+  decline_records(scene);
   scene.say_output(scene.followed(), std::string(100'000, 'x'));
   scene.until([&] { return scene.taken() > 0; });
   SUBCASE("the worker refuses") {
@@ -75,6 +83,7 @@ TEST_CASE("a background copy that fails leaves nothing behind") {
 TEST_CASE("at most eight background copies are requested at a time") {
   MirrorsScene scene;
   for (std::uint64_t task = 0; task < 10; ++task) start_background_copy(scene, task);
+  decline_records(scene);
   const std::uint32_t last = scene.followed(8);
   run_ready(*scene.loop);
   CHECK(scene.follows().size() == 8);

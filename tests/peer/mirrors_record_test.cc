@@ -13,7 +13,6 @@ using gpl::peer::test::MirrorsScene;
 
 TEST_CASE("a valid record replaces a live copy at once, and survives a restart") {
   MirrorsScene scene;
-  scene.cluster.fine(command::SetFeatureLevel{newest_feature_level, scene.cluster.now()});
   const Fence fence = scene.place();
   scene.say_output(scene.followed(), "hello");
   scene.until_bytes(fence, 5);

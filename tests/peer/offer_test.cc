@@ -134,7 +134,6 @@ TEST_CASE("this machine is probed") {
   CHECK(offer.name == gpl::probe::host_name());
   CHECK(offer.host.cpus > 0);
   CHECK(offer.labels == lending.labels);
-  CHECK(offer.feature_level == gpl::newest_feature_level);
   CHECK(offer.closed.empty());
   CHECK(encoded_bytes(offer) <= offer_limit_bytes);
 }

@@ -1,4 +1,4 @@
-// Second copies of output at feature level 3: how they are recorded, deleted and read.
+// Second copies of output: how they are recorded, deleted and read.
 #include <doctest/doctest.h>
 
 #include <cstdint>
@@ -18,15 +18,6 @@ using gpl::peer::test::SessionScene;
 namespace {
 
 struct CopyScene : SessionScene {
-  CopyScene() {
-    for (const PeerId peer : {self, lab2, lab3}) {
-      PeerOffer offer = state().find_peer(peer)->offer;
-      offer.feature_level = 3;
-      apply(command::PeerUp{peer, "life", "life", offer, Instant{1}});
-    }
-    apply(command::SetFeatureLevel{3, Instant{1}});
-  }
-
   const ClusterState& state() const { return *cluster->replicated().state(); }
   JobId submit_array(std::uint64_t last) {
     JobDescription job;
@@ -147,7 +138,10 @@ TEST_CASE(
   const auto holder = [&] { return scene.state().stored(job).at(0).output_copy; };
 
   events.job_ended.publish(job);
-  const std::uint32_t number = scene.asked<wire::FollowAttempt>(CopyScene::lab2).first;
+  // The worker has no record of it, so the attempt is requested by itself.
+  scene.at(CopyScene::lab2)
+      .say(scene.asked<wire::FollowAttempt>(CopyScene::lab2).first, wire::AttemptOver{});
+  const std::uint32_t number = scene.asked<wire::FollowAttempt>(CopyScene::lab2, 2).first;
   scene.send_output(CopyScene::lab2, number, fence, 0, "hello");
   scene.at(CopyScene::lab2).say(number, wire::AttemptOver{Exited{0}, {}});
   scene.until([&] { return holder() == CopyScene::self; });

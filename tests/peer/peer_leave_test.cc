@@ -56,7 +56,7 @@ TEST_CASE("once a drain has been said to be done nothing is started") {
   const auto list = client->ask_for<wire::JobList>(
       wire::ListJobs{{{wire::JobQuery::Which::range, job, job, true}}, false});
   REQUIRE(list.jobs.size() == 1);
-  CHECK(list.jobs[0].state == "queued");
+  CHECK(list.jobs[0].status.state == gpl::JobState::queued);
   CHECK(list.jobs[0].running == 0);
 }
 

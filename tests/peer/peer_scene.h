@@ -177,7 +177,7 @@ class TestClient {
                                         {}});
     REQUIRE(made.ok());
     connection_.emplace(std::move(made).value());
-    if (greets) say(0, wire::Hello{wire::client_protocol, wire::client_protocol, "test"});
+    if (greets) say(0, wire::Hello{wire::protocol, wire::protocol, "test"});
   }
 
   void say(std::uint32_t question, wire::Question body) {

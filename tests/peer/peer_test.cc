@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "full_disk.h"
-#include "gpl/core/feature_level.h"
 #include "peer_scene.h"
 
 TEST_SUITE("peer") {
@@ -311,7 +310,7 @@ TEST_CASE("clients may go at any moment, and what they submitted goes on") {
   };
   wire::JobList list = told();
   while (!list.jobs.front().client_gone || list.jobs.size() < 2 ||
-         list.jobs.front().state != "running")
+         list.jobs.front().status.state != gpl::JobState::running)
     list = told();
   scene.keeper->write(fence, "on");
   scene.keeper->end(fence, Exited{0});
@@ -323,18 +322,15 @@ TEST_CASE(
   PeerScene scene;
   const auto client = scene.connect();
   // The submit below must be the first write to fail. Otherwise the log is closed already, and the
-  // submit is refused instead of put off. A new cluster still raises its feature level, and the
-  // peer then reports its full offer, at the latest together with the start of the job.
-  while (*client->ask_for<wire::ClusterStatus>(wire::AskCluster{}).feature_level !=
-         newest_feature_level) {
-  }
+  // submit is refused instead of put off.
   const std::uint32_t question = client->ask(scene.a_job(true));
   const JobId job = client->await<wire::Submitted>(question).job;
   const Fence fence = scene.begin(job);
   const std::uint32_t wait = client->ask(wire::WaitFor{{job}});
   // The report of the start is the last write that is due.
   const wire::ListJobs list_all{{{wire::JobQuery::Which::all, {}, {}, true}}, false};
-  while (client->ask_for<wire::JobList>(list_all).jobs.at(0).state != "running") {
+  while (client->ask_for<wire::JobList>(list_all).jobs.at(0).status.state !=
+         gpl::JobState::running) {
   }
   wire::SubmitJob unlucky = scene.a_job();
   {

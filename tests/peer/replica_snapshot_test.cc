@@ -152,11 +152,11 @@ TEST_CASE("a snapshot is taken after so many bytes have been applied") {
   propose(voter, 4, 5, 2000);
   voter.settle();
   CHECK(names(voter.disk, "snapshot-") ==
-        std::vector{store::snapshot_name({4, voter.node().term(), {}})});
+        std::vector{store::snapshot_name({5, voter.node().term(), {}})});
 }
 
 TEST_CASE("a snapshot that falls due while one is taken follows it, and takes its place") {
-  LoneVoter voter(snapshot_after(2));
+  LoneVoter voter(snapshot_after(3));  // the no-op, the cut and a job
   for (std::uint64_t number = 1; number <= 9; ++number) {
     propose(voter, number, number);
     voter.committer->run(log_lane);
@@ -170,12 +170,12 @@ TEST_CASE("a snapshot that falls due while one is taken follows it, and takes it
   }
   const auto term = voter.node().term();
   CHECK(taken ==
-        std::vector{store::snapshot_name({2, term, {}}), store::snapshot_name({last, term, {}})});
+        std::vector{store::snapshot_name({3, term, {}}), store::snapshot_name({last, term, {}})});
   CHECK(names(voter.disk, "snapshot-") == std::vector{taken.back()});
 }
 
 TEST_CASE("the log before a snapshot is cut off in memory and on disk") {
-  LoneVoter voter(snapshot_after(20));
+  LoneVoter voter(snapshot_after(21));
   for (std::uint64_t number = 1; number <= 18; ++number) {
     propose(voter, number, number, 1000);
     voter.settle();

@@ -48,6 +48,7 @@ ReplicaOptions unapplied_limit(std::uint64_t bytes) {
 
 TEST_CASE("a lone voter applies what it proposed after its sync, not before") {
   LoneVoter voter;
+  voter.pass_cut();
   const auto proposed = voter.propose({submit(1), submit(2)});
   CHECK(proposed.index == voter.node().last_index());
   CHECK(proposed.term == voter.node().term());
@@ -74,6 +75,7 @@ TEST_CASE("a lone voter applies what it proposed after its sync, not before") {
 
 TEST_CASE("proposals that come while one is written are written together") {
   LoneVoter voter;
+  voter.pass_cut();
   const auto syncs = voter.log_syncs();
   const auto batches = voter.replica->batches();
   for (std::uint64_t number = 1; number <= 10; ++number) voter.propose({submit(number)});
@@ -86,6 +88,9 @@ TEST_CASE("proposals that come while one is written are written together") {
 TEST_CASE("a leader's entries leave before they are synced, and count there only afterwards") {
   Trio trio;
   trio.elect(trio.a);
+  trio.a.pass_cut();
+  trio.settle();
+  trio.a.transport.sent.clear();
   const auto performed = trio.a.committer->performed().size();
   const auto proposed = trio.a.propose({submit(1)});
   const auto appends = trio.a.transport.bodies<raft::Append>();
@@ -197,9 +202,26 @@ TEST_CASE("a committed entry that cannot be read stops the replica, and the log 
   CHECK(follower.stopped[0].message == message);
 }
 
+TEST_CASE("a leader appends the cut before its first command, and only once") {
+  LoneVoter voter;
+  CHECK_FALSE(voter.state().is_past_cut());
+  voter.propose({submit(1)});
+  voter.propose({submit(2)});
+  voter.settle();
+  voter.reopen();
+  voter.settle();
+  voter.propose({submit(3)});
+  voter.settle();
+  std::vector<std::string_view> names;
+  for (const AppliedEntry& entry : voter.applied)
+    for (const Command& command : entry.commands) names.push_back(name_of(command));
+  CHECK(names == std::vector<std::string_view>{"set feature level", "submit", "submit", "submit"});
+  CHECK(*voter.state().find_job(JobId{1})->rules == JobRules{});
+}
+
 TEST_CASE("a feature level that is newer than this version stops the replica") {
   Follower follower;
-  const Command raise = command::SetFeatureLevel{newest_feature_level + 1, Instant{1}};
+  const Command raise = command::SetFeatureLevel{current_level + 1, Instant{1}};
   follower.receive(one, 1, append(3, {noop(1), entry(2, raise), entry(3, submit(1))}));
   follower.settle();
   REQUIRE(follower.stopped.size() == 1);
@@ -208,14 +230,15 @@ TEST_CASE("a feature level that is newer than this version stops the replica") {
   CHECK(follower.stopped[0].message.starts_with("log entry 2: "));
   CHECK(follower.stopped[0].message.find("Start a newer version") != std::string::npos);
   CHECK(follower.applied_indices() == Indices{1});
-  CHECK(follower.state().feature_level() == first_feature_level);
+  CHECK_FALSE(follower.state().is_past_cut());
   CHECK_FALSE(follower.has_job(1));
 }
 
 TEST_CASE("commands that are refused for other reasons do not stop the replica") {
   LoneVoter voter;
+  voter.pass_cut();
   voter.propose({command::Hold{JobId{99}, Instant{1}},
-                 command::SetFeatureLevel{first_feature_level, Instant{1}}, submit(1)});
+                 command::SetFeatureLevel{current_level, Instant{1}}, submit(1)});
   voter.settle();
   REQUIRE(voter.applied.size() == 1);
   CHECK(voter.applied[0].results[0].refused);
@@ -267,6 +290,7 @@ TEST_CASE("a replica that has stopped answers every request with the reason") {
 
 TEST_CASE("proposals beyond what may wait to be applied are refused until it has been") {
   LoneVoter voter(unapplied_limit(1000));
+  voter.pass_cut();
   voter.propose({submit(1, 600)});
   voter.propose({submit(2, 600)});
   const auto last = voter.node().last_index();
@@ -308,6 +332,7 @@ TEST_CASE("what was proposed and lost to another term does not count as unapplie
 
 TEST_CASE("an entry that is too large is refused, and counts for nothing") {
   LoneVoter voter(unapplied_limit(1000));
+  voter.pass_cut();
   const auto last = voter.node().last_index();
   const auto refused = voter.replica->propose({submit(1, 70'000)});
   REQUIRE_FALSE(refused.ok());
@@ -336,7 +361,7 @@ TEST_CASE("three replicas elect one, and what it proposes is the state of all") 
   for (Member* member : trio.members()) {
     CAPTURE(member->id.value);
     CHECK(member->node().leader() == two);
-    CHECK(member->applied_indices() == Indices{1, 2, 3, 4, 5, 6});
+    CHECK(member->applied_indices() == Indices{1, 2, 3, 4, 5, 6, 7});  // with the cut
     CHECK(member->state().digest() == trio.b.state().digest());
     CHECK(member->has_job(5));
     CHECK(member->stopped.empty());

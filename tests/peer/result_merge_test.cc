@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include "gpl/migrate/replay_rules.h"
+
 #include <optional>
 #include <string>
 #include <utility>
@@ -25,8 +27,8 @@ struct MergeScene {
   JobId job;
 
   explicit MergeScene(JobShape shape = gpl::Single{}, OnLoss on_loss = OnLoss::wait,
-                      bool records_results = true, bool has_checkpoint = false) {
-    if (records_results) apply(command::SetFeatureLevel{newest_feature_level, Instant{1}});
+                      bool records_results = true, bool has_checkpoint = false)
+      : state(records_results ? nullptr : migrate::rules_of_level) {
     for (const PeerId peer : {home, worker, spare}) {
       PeerOffer offer;
       offer.name = name_of(peer);

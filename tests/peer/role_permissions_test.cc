@@ -153,20 +153,10 @@ std::vector<PermissionRow> permission_table(const JobRecord& record, const Fence
   };
 }
 
-void upgrade_role_scene(SessionScene& scene) {
-  for (const PeerId id : {SessionScene::self, SessionScene::lab2, SessionScene::lab3}) {
-    PeerOffer offer = scene.cluster->replicated().state()->find_peer(id)->offer;
-    offer.feature_level = newest_feature_level;
-    scene.apply(command::PeerUp{id, "life", "life", offer, Instant{1}});
-  }
-  scene.apply(command::SetFeatureLevel{newest_feature_level, Instant{1}});
-}
-
 }  // namespace
 
 TEST_CASE("each role may send exactly the requests in the table") {
   SessionScene scene;
-  upgrade_role_scene(scene);
   JobDescription job;
   job.spec.command = {"true"};
   job.tree = ContentId(32, 't');
@@ -202,7 +192,6 @@ TEST_CASE("each role may send exactly the requests in the table") {
 
 TEST_CASE("a worker may read the output files of its job's producer, but not its source") {
   SessionScene scene;
-  upgrade_role_scene(scene);
   const Submitter owner = caller_with_role('U').submitter;
   JobDescription job;
   job.spec.command = {"true"};

@@ -262,8 +262,6 @@ void Cluster::serve(std::size_t client, std::uint64_t question, std::size_t memb
   };
   const auto done = [this, &machine, reply, redirect, question,
                      request](const Result<Applied>& result) {
-    if (!result.ok() && result.error().code == Code::unsupported)
-      return reply([question](SimClient& c) { c.unsupported(question); });
     if (!result.ok()) return redirect();
     // Acknowledged, whether the answer arrives or not.
     if (const auto job = result.value().job; request && job)

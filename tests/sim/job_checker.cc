@@ -53,6 +53,7 @@ void JobChecker::applied(const peer::AppliedEntry& entry, const ClusterState& st
 }
 
 void JobChecker::applied(const Command& command, const Applied& result, const ClusterState& state) {
+  if (!state.is_past_cut()) world_.violate("'" + describe(command) + "' precedes the cut");
   if (result.refused) return;
   if (const auto* submit = std::get_if<command::Submit>(&command)) submitted(*submit, result);
   if (const auto* report = std::get_if<command::Report>(&command)) reported(*report, state);
@@ -71,8 +72,7 @@ void JobChecker::applied(const Command& command, const Applied& result, const Cl
   for (const JobId id : result.ended) {
     const JobRecord* job = state.find_job(id);
     if (job == nullptr || !descriptions_.contains(id)) continue;
-    if (is_spawned_call(job->description->spec) !=
-        (is_spawned_call(descriptions_.at(id).spec) && job->feature_level() >= spawn_record_level))
+    if (is_spawned_call(job->description->spec) != is_spawned_call(descriptions_.at(id).spec))
       world_.violate("the summary of " + name_of(id) + " is wrong about whether it was spawned");
   }
   ended_.insert(result.ended.begin(), result.ended.end());

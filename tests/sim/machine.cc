@@ -198,7 +198,6 @@ bool Machine::propose(Command command, peer::Consensus::Done done) {
   if (!leads()) return false;
   if (auto* submit = std::get_if<command::Submit>(&command)) {
     const ClusterState& state = replica().state();
-    if (setup_.uses_real_scheduler() && state.feature_level() < Service::added_in) return false;
     submit->placings =
         setup_.uses_real_scheduler()
             ? place_at_submit(state, submit->job, clock_.wall(), {}, {}, *submit->job.submitted_by)

@@ -61,11 +61,6 @@ TaskResults results_of(const Fence& attempt, bool is_call) {
 
 void check_stored_tasks(World& world, const ProcessChecker& processes, const ClusterState& state,
                         const JobRecord& job) {
-  if (job.feature_level() < StoredPart::added_in) {
-    if (!state.stored(job.id).empty())
-      world.violate("job " + std::to_string(job.id.value) + " has rows above its feature level");
-    return;
-  }
   const std::uint64_t nodes =
       is_gang_array(*job.description) ? count_tasks(*gang_of(job.description->shape)) : 1;
   for (const EndedTasks& ended : state.ended(job.id)) {

@@ -9,10 +9,10 @@ namespace {
 
 std::vector<Scenario> all_scenarios() {
   std::vector<Scenario> all;
-  for (const auto& some : {election_scenarios(), membership_scenarios(), storage_scenarios(),
-                           load_scenarios(), loss_scenarios(), two_peer_scenarios(),
-                           upgrade_scenarios(), fair_share_scenarios(), reservation_scenarios(),
-                           gpu_scenarios(), copy_scenarios(), batch_scenarios(), call_scenarios()})
+  for (const auto& some :
+       {election_scenarios(), membership_scenarios(), storage_scenarios(), load_scenarios(),
+        loss_scenarios(), two_peer_scenarios(), fair_share_scenarios(), reservation_scenarios(),
+        gpu_scenarios(), copy_scenarios(), batch_scenarios(), call_scenarios()})
     all.insert(all.end(), some.begin(), some.end());
   return all;
 }

@@ -30,7 +30,6 @@ Played requeue_deferred_jobs(Trace::Mode trace) {
     setup.workers = 3;
     setup.checks_per_pass = 2000;
     setup.commands_run = true;
-    setup.upgrades = true;
   });
   std::size_t leader = 1;
   const auto state = [&]() -> const ClusterState& { return stage.replica(leader).state(); };
@@ -39,9 +38,7 @@ Played requeue_deferred_jobs(Trace::Mode trace) {
     stage.cluster().machine(leader - 1).propose(std::move(command));
   };
   stage.elect(leader);
-  stage.wait("all workers are at the newest level", secs(120), [&] {
-    return state().peers().size() == 3 && state().feature_level() == newest_feature_level;
-  });
+  stage.wait("all workers are up", secs(120), [&] { return state().peers().size() == 3; });
   if (stage.failure()) return {stage.failure(), ""};
   Prng dice = stage.world().dice("batch jobs");
   const Instant begin =

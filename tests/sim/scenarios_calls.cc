@@ -32,7 +32,6 @@ std::optional<std::string> play_burst(std::uint64_t seed, BurstFault fault, Trac
     setup.checks_per_pass = 2000;
     setup.commands_run = true;
     setup.has_slow_files = false;
-    setup.upgrades = true;  // workers then report their results
   });
   Cluster& cluster = stage.cluster();
   Prng dice = stage.world().dice("burst");
@@ -54,9 +53,8 @@ std::optional<std::string> play_burst(std::uint64_t seed, BurstFault fault, Trac
   if (is_pair) operator_.start();
   stage.elect(leader);
   stage.candidates({});
-  stage.wait("all workers are at the newest level", secs(120), [&] {
-    return stage.machine(victim % 3 + 1).up() && state().peers().size() == stage.size() &&
-           state().feature_level() == newest_feature_level;
+  stage.wait("all workers are up", secs(120), [&] {
+    return stage.machine(victim % 3 + 1).up() && state().peers().size() == stage.size();
   });
   stage.run(secs(3));
   for (std::uint64_t i = 0; i < call_count; ++i) {

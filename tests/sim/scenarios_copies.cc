@@ -28,7 +28,6 @@ class CopyLab {
                 setup.workers = copy_lab_size;
                 setup.checks_per_pass = 2000;
                 setup.commands_run = true;
-                setup.upgrades = true;  // workers then report their results
                 setup.has_slow_files = false;
                 setup.records_random_copies = false;
               }),
@@ -121,9 +120,8 @@ class CopyLab {
   bool is_led() { return stage.cluster().leader() != stage.size(); }
 
   void await_members() {
-    stage.wait("all workers are at the newest level", secs(300), [&] {
-      return is_led() && operator_.settled() && state().peers().size() == copy_lab_size &&
-             state().feature_level() == newest_feature_level;
+    stage.wait("all workers are up", secs(300), [&] {
+      return is_led() && operator_.settled() && state().peers().size() == copy_lab_size;
     });
   }
 

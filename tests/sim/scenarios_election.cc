@@ -21,6 +21,7 @@ bool carries_term(const raft::Message& message, raft::Term term) {
 /// of its new term is. Returns the old entry.
 std::optional<peer::Replica::Proposed> play_to_c(Stage& stage) {
   stage.elect(1);
+  stage.propose(1);  // the cut precedes the first command
   stage.agree();
   // (a) It writes an entry that reaches machine 2 alone.
   stage.loses = [&](const raft::Message& m) {

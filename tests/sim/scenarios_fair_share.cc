@@ -46,7 +46,6 @@ Played compete_for(bool uses_gpus, Trace::Mode trace) {
     setup.workers = 4;
     setup.checks_per_pass = 2000;
     setup.commands_run = true;
-    setup.upgrades = true;  // workers then report their results
     setup.election_timeout = seconds(5);
     setup.heartbeat = seconds(1);
   });
@@ -58,9 +57,7 @@ Played compete_for(bool uses_gpus, Trace::Mode trace) {
   Operator operator_(stage.cluster());
   operator_.start();
   stage.elect(1);
-  stage.wait("all workers are at the newest level", secs(120), [&] {
-    return state().peers().size() == 4 && state().feature_level() == newest_feature_level;
-  });
+  stage.wait("all workers are up", secs(120), [&] { return state().peers().size() == 4; });
   if (stage.failure()) return {stage.failure(), ""};
   std::array people{Competitor{"ana", 1, 20}, Competitor{"bob", 1, 3}, Competitor{"eve", 2, 8}};
   for (const Competitor& person : people)

@@ -15,7 +15,7 @@ namespace {
 
 constexpr std::uint64_t gibibyte = std::uint64_t{1} << 30U;
 
-/// A cluster at the newest level. Its workers have 2, 1, 2 and 1 cards of 8 GiB.
+/// A cluster whose workers have 2, 1, 2 and 1 cards of 8 GiB.
 class GpuLab {
  public:
   /// `fate`: how an attempt ends, by the number of its worker.
@@ -29,7 +29,6 @@ class GpuLab {
                 setup.workers = workers;
                 setup.checks_per_pass = 2000;
                 setup.commands_run = true;
-                setup.upgrades = true;  // workers then report their results
                 setup.samples_cards = true;
                 setup.has_slow_files = has_slow_files;
               }),
@@ -39,9 +38,7 @@ class GpuLab {
           [fate, number](const AttemptOrder& order) { return fate(number, order); };
     operator_.start();
     stage.elect(1);
-    stage.wait("all workers are at the newest level", secs(120), [&] {
-      return state().peers().size() == workers && state().feature_level() == newest_feature_level;
-    });
+    stage.wait("all workers are up", secs(120), [&] { return state().peers().size() == workers; });
     stage.run(secs(5));
   }
 

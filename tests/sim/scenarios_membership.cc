@@ -146,7 +146,6 @@ Played closed_socket(Trace::Mode trace) {
 
 std::set<PeerId> hubs_among(std::size_t peers, const std::vector<PeerId>& voters) {
   ClusterState state;
-  state.apply(command::SetFeatureLevel{newest_feature_level, {}});
   for (std::uint64_t id = 1; id <= peers; ++id) {
     PeerOffer offer;
     offer.name = "m" + std::to_string(id);

@@ -22,7 +22,6 @@ class PooledLab {
                  setup.checks_per_pass = 2000;
                  setup.commands_run = true;
                  setup.unkillable_one_in = 1'000'000'000;
-                 setup.upgrades = true;  // workers then report their results
                }),
         operator_(stage_.cluster()),
         dice_(stage_.world().dice("groups")) {}
@@ -78,9 +77,9 @@ class PooledLab {
     operator_.start();
     stage_.elect(1);
     stage_.candidates({});
-    if (!stage_.wait("all workers are at the newest level", secs(120), [&] {
+    if (!stage_.wait("all workers are up", secs(120), [&] {
           const ClusterState& state = stage_.replica(1).state();
-          return state.peers().size() == 3 && state.feature_level() == newest_feature_level;
+          return state.peers().size() == 3;
         }))
       return false;
     JobDescription earlier;

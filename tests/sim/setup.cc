@@ -221,7 +221,6 @@ void draw_disk(Setup& setup, Prng& dice) {
 
 /// Attempts and leases take seconds whatever the election timeout is: that is a second then.
 void draw_workers(Setup& setup, Prng& dice) {
-  setup.upgrades = true;
   setup.workers = dice.between(2, 4);
   setup.readers = dice.one_in(3) ? 0 : setup.workers;
   if (setup.readers == 0) setup.workers = std::min(setup.workers, setup.voters);
@@ -241,7 +240,6 @@ void draw_workers(Setup& setup, Prng& dice) {
   setup.still_limit = secs(200);
 }
 
-/// Every machine is a worker, because the feature level rises only when all members report theirs.
 void draw_services(Setup& setup, Prng& dice) {
   draw_workers(setup, dice);
   setup.voters = 3;

@@ -137,8 +137,7 @@ struct Setup {
   bool has_slow_files = true;         ///< the inputs and results of some tasks take seconds
   bool records_random_copies = true;  ///< without a planner, to exercise the state machine
   bool samples_cards = false;
-  bool disturbs_cards = false;  ///< they fill, fail and recover until the faults stop
-  bool upgrades = false;  ///< a worker's process may start with the newest release, from then on
+  bool disturbs_cards = false;       ///< they fill, fail and recover until the faults stop
   std::size_t checks_per_pass = 20;  ///< few, so that some rounds take several passes
   FaultMix faults;
   Micros faults_until = secs(20);

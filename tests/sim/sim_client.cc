@@ -57,12 +57,6 @@ void SimClient::redirected(std::uint64_t question, std::optional<std::size_t> le
   });
 }
 
-void SimClient::unsupported(std::uint64_t question) {
-  if (question != question_ || !asked_) return;
-  asked_.reset();
-  think();
-}
-
 void SimClient::answered(std::uint64_t question, const std::optional<Applied>& applied) {
   if (question != question_ || !asked_) return;
   if (applied) return done(*applied);

@@ -33,8 +33,6 @@ class SimClient {
   /// Nothing: the member does not know what became of it.
   void answered(std::uint64_t question, const std::optional<Applied>& applied);
   void redirected(std::uint64_t question, std::optional<std::size_t> leader);
-  /// The command is above the cluster's feature level, so the client goes on to another one.
-  void unsupported(std::uint64_t question);
 
  private:
   void think();

@@ -69,7 +69,6 @@ void SimPool::administer(const ClusterState& state) {
   };
   const PoolRecord* pool = state.find_pool(removed_.id);
   was_added_ = was_added_ || pool != nullptr;
-  if (state.feature_level() < command::ChangePool::added_in) return;
   if (!was_added_)
     return change(pool_change::Add{removed_.definition, removed_.expected, removed_.driver});
   const Micros faults_until = cluster_.setup().faults_until;

@@ -25,7 +25,6 @@ SimWorker::SimWorker(World& world, ProcessChecker& checker, const Setup& setup, 
       name_(machine.name() + "-peer"),
       number_(number),
       dice_(world.dice("worker", number)),
-      release_dice_(world.dice("release", number)),
       results_dice_(world.dice("results", number)),
       card_dice_(world.dice("cards", number)),
       keeper_(make_keeper()) {}
@@ -142,9 +141,6 @@ void SimWorker::joined() {
 void SimWorker::begin() {
   const std::uint64_t number = dice_.next();
   own_.emplace(Peer{Worker({}, self(), number), CallGrants(self())});
-  if (setup_.uses_real_scheduler() || (setup_.upgrades && !release_dice_.one_in(3)))
-    installed_ = newest_feature_level;
-  own_->level = installed_;
   own_->grants.restored(now(), machine_.replica().state());
   if (ephemeral_) life_.emplace(self(), *ephemeral_, Clocks{now(), machine_.clock().wall()});
   own_->worker.offers(offer());
@@ -159,9 +155,7 @@ void SimWorker::begin() {
 PeerOffer SimWorker::offer() const {
   // The nodes of an engine all have two GPUs.
   PeerOffer offer = machine_offer(machine_.name(), life_ ? 2 * number_ : number_);
-  offer.feature_level = installed_;
   offer.is_leaving = leaving_ == self();
-  if (installed_ > first_feature_level) offer.version = "newest";
   if (phase_ != EphemeralLife::Phase::serving) offer.closed = leaving_word;
   if (life_) {
     *offer.ephemeral = life_->offer();
@@ -273,16 +267,6 @@ void SimWorker::leader_changed() {
 
 void SimWorker::applied(const peer::AppliedEntry& entry) {
   if (!own_) return;
-  for (const Command& command : entry.commands) {
-    if (feature_level_of(command) > machine_.replica().state().feature_level())
-      world_.violate(name_ + " meets '" + describe(command) + "' above the cluster's level");
-    const auto* raise = std::get_if<command::SetFeatureLevel>(&command);
-    if (raise == nullptr || raise->level <= own_->level) continue;
-    // The links, which are not simulated, admit a later member only once it has been upgraded.
-    const auto mark = machine_.replica().node().mark_at(entry.index);
-    if (!mark || !mark->configuration.contains(machine_.id())) continue;
-    world_.violate(name_ + " meets '" + describe(command) + "', which its release cannot apply");
-  }
   for (const Applied& result : entry.results)
     for (const JobId id : result.ended)
       if (const JobRecord* job = machine_.replica().state().find_job(id)) copy_results(*job);
@@ -435,9 +419,8 @@ void SimWorker::set_in_use_later(const Fence& fence, bool is_in_use) {
 /// Results become durable in a moment, or on a stalled disk after the state has stopped being
 /// current. The wait begins again whenever the keeper or the peer restarts.
 void SimWorker::take_end(const EndedAttempt& ended) {
-  const TaskResults results = setup_.upgrades && ended.started_at
-                                  ? results_of(ended.fence, checker_.is_call(ended.fence))
-                                  : TaskResults{};
+  const TaskResults results =
+      ended.started_at ? results_of(ended.fence, checker_.is_call(ended.fence)) : TaskResults{};
   own_->worker.ended(ended, results != TaskResults{});
   if (results == TaskResults{}) return;
   const bool is_slow = setup_.has_slow_files && results_dice_.one_in(30);

@@ -52,8 +52,6 @@ class SimWorker {
   /// The state folder was copied to another machine, on which this peer begins anew: as itself only
   /// where a bug is planted.
   void move_to_copy(bool begins_as_itself);
-  /// The next process of this machine runs a release that supports this level.
-  void install(FeatureLevel level) { installed_ = level; }
   /// Asks the other peers to take over the data of this member.
   void announce_leaving();
   /// Ends the jobs of this member, and runs no more until the machine joins again.
@@ -82,7 +80,6 @@ class SimWorker {
     std::set<Fence> preparing = {};     ///< their files are being brought
     std::set<Fence> with_traffic = {};  ///< replicas for which connections are simulated
     bool looks = false;
-    FeatureLevel level = first_feature_level;  ///< the highest that its release supports
     DeviceWatch watch = {};
   };
 
@@ -121,11 +118,9 @@ class SimWorker {
   std::string name_;
   std::size_t number_;
   Prng dice_;
-  Prng release_dice_;
   Prng results_dice_;
   Prng card_dice_;
   SimCards cards_;
-  FeatureLevel installed_ = first_feature_level;
   /// Before `keeper_`, whose name counts them.
   std::vector<std::unique_ptr<SimKeeper>> left_behind_;
   std::unique_ptr<SimKeeper> keeper_;

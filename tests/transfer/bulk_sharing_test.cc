@@ -13,7 +13,7 @@ TEST_CASE("a large chunk is copied neither into its message nor out of it") {
   artifact::Bundle bundle;
   bundle.add(chunk);
   const wire::ClientMessage message{0, wire::PutChunks{bundle.close(false)}};
-  ByteChain sent = wire::encode_request<ByteChain>(message, newest_feature_level).value();
+  ByteChain sent = wire::encode_chain(message);
   const SharedBytes frame = sent.joined();
   CHECK((std::move(sent).take_parts().back().view().data() == chunk.bytes().data()));
 

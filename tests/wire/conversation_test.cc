@@ -93,22 +93,6 @@ TEST_CASE("hellos of a newer gpl may say more") {
   takes_more(LinkMessage(link), link);
 }
 
-TEST_CASE("what a newer peer lists may say more of each") {
-  const auto job = some<JobSummary>(1);
-  takes_more(PeerMessage{7, JobList{{some<JobSummary>(2), job, some<JobSummary>(3)}, true}}, job);
-  const auto peer = some<PeerSummary>(4);
-  ClusterStatus cluster = some<ClusterStatus>(5);
-  cluster.peers = {some<PeerSummary>(6), peer};
-  cluster.ended = {job};
-  takes_more(PeerMessage{7, cluster}, peer);
-  takes_more(PeerMessage{7, cluster}, job);
-  takes_more(PeerMessage{7, cluster}, cluster);
-  const auto file = some<ResultFile>(8);
-  takes_more(PeerMessage{7, Results{{file, some<ResultFile>(9)}, std::nullopt}}, file);
-  const auto notes = some<JobNotes>(10);
-  takes_more(PeerMessage{7, notes}, notes);
-}
-
 TEST_CASE("of a hello nothing may be missing that its first release had") {
   const Hello hello{1, 3, "2.0.0"};
   const std::string bytes = encode(ClientMessage{0, hello});

@@ -1,4 +1,4 @@
-// How types grow between releases, and how two releases agree on a protocol.
+// How types grow between releases.
 #include <doctest/doctest.h>
 
 #include <optional>
@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "gpl/wire/codec.h"
-#include "gpl/wire/hello.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -14,8 +13,8 @@ namespace gpl::wire::growth {
 
 struct Extended {
   int first = 0;
-  Since<3, int> second = {};
-  Hint<3, std::string> third = {};
+  Added<int> second = {};
+  Added<std::string> third = {};
   friend bool operator==(const Extended&, const Extended&) = default;
 };
 
@@ -52,40 +51,6 @@ TEST_CASE("a trailing default and an unknown field are refused") {
   CHECK_FALSE(value_of(std::string("\x92\x05\x00", 3)));
   CHECK_FALSE(value_of("\x94\x05\x06\xc4\x01x\x01"));
   CHECK_FALSE(value_of("\x90"));
-}
-
-TEST_CASE("a reply is reduced to the reader's level") {
-  ClusterStatus status;
-  status.peers.emplace_back();
-  const std::string first_release = encode(PeerMessage{1, status});
-  status.feature_level = 3;
-  status.peers.back().version = "0.2.0";
-  const PeerMessage reply{1, status};
-  CHECK(encode_reply(reply, 1).value() == first_release);
-  CHECK(encode_reply(reply, 3).value() == encode(reply));
-  CHECK(encode(reply) != first_release);
-}
-
-TEST_CASE("a request loses its hints, but is refused rather than lose an option") {
-  const std::string first_release = encode(LinkMessage(Renew{7, {}}));
-  CHECK(encode_request(LinkMessage(Renew{7, {}, 3}), 1).value() == first_release);
-  SubmitJob submit;
-  submit.job.shape = Service{};
-  CHECK(encode_request(ClientMessage{1, submit}, 1).error().code == Code::unsupported);
-  CHECK(encode_request(ClientMessage{1, submit}, 3).ok());
-}
-
-TEST_CASE("two releases agree on the highest level that both support") {
-  CHECK(common_level(own_hello()) == newest_feature_level);
-  CHECK(common_level(Hello{1, 1, "0.1.0"}) == 1);
-  CHECK(common_level(Hello{1, 3, "0.2.0"}) == 3);
-  CHECK(common_level(Hello{1, 99, "later"}) == newest_feature_level);
-  CHECK_FALSE(common_level(Hello{98, 99, "much later"}));
-  CHECK_FALSE(common_level(Hello{0, 0, "none"}));
-  CHECK(common_level(own_keeper_hello("", "")) == newest_feature_level);
-  CHECK(common_level(KeeperHello{8, 8, "0.1.0", ""}) == 1);
-  CHECK(common_level(KeeperHello{8, 10, "0.2.0", ""}) == 3);
-  CHECK_FALSE(common_level(KeeperHello{7, 7, "unreleased", ""}));
 }
 
 }  // TEST_SUITE("growth")

@@ -46,9 +46,9 @@ TEST_CASE("the bytes of commands are those that logs out there have") {
   const std::vector<std::string> lines = recorded();
   for (std::size_t i = 0; i < samples.size(); ++i) {
     INFO(
-        "The format of the log has changed. Logs that exist, and peers of other versions, have the "
-        "recorded one: keep it, and add what is new as a new alternative at the end, admitted by a "
-        "new feature level. A new sample's line is added to tests/cases/wire/commands.txt.");
+        "The format of the log has changed. Logs that exist have the "
+        "recorded one: keep it, and add what is new as a new alternative at the end. "
+        "A new sample's line is added to tests/cases/wire/commands.txt.");
     INFO("sample " << i << ", command kind " << samples[i].index());
     REQUIRE(hex(encode(samples[i])) == (i < lines.size() ? lines[i] : "no line"));
   }

@@ -160,11 +160,11 @@ std::string framed(const std::vector<Message>& messages) {
 }
 
 TEST_CASE("the example in gpl-protocol(7) is what is sent") {
-  CHECK(example('>') == framed<ClientMessage>({{0, Hello{1, 1, "0.1.0"}},
+  CHECK(example('>') == framed<ClientMessage>({{0, Hello{6, 6, "0.5.0"}},
                                                {1, CancelJob{JobId{12}, std::nullopt}},
                                                {2, CancelJob{JobId{13}, std::nullopt}}}));
   CHECK(example('<') ==
-        framed<PeerMessage>({{0, Hello{1, 1, "0.1.0"}},
+        framed<PeerMessage>({{0, Hello{6, 6, "0.5.0"}},
                              {1, Done{}},
                              {2, Refused{125, "there is no job 13", std::nullopt}}}));
 }

@@ -5,6 +5,7 @@
 #include "gpl/core/bursts.h"
 #include "gpl/core/cluster_state.h"
 #include "gpl/core/text.h"
+#include "gpl/migrate/replay_rules.h"
 #include "gpl/wire/codec.h"
 
 namespace gpl::wire {
@@ -28,12 +29,13 @@ std::vector<T> recorded_values(std::string_view kind) {
 }
 
 TEST_CASE("the log of 0.4.0 replays to the state that its build with g++ 12 computed") {
-  ClusterState replayed;
+  ClusterState replayed(migrate::rules_of_level);
   for (std::vector<Command>& entry : recorded_values<std::vector<Command>>("entry ")) {
     expand_burst(entry);
     for (const Command& command : entry) replayed.apply(command);
   }
-  const Result<ClusterState> recorded = ClusterState::restore(recorded_values<StatePart>("state "));
+  const Result<ClusterState> recorded =
+      ClusterState::restore(recorded_values<StatePart>("state "), migrate::rules_of_level);
   REQUIRE(recorded.ok());
   REQUIRE(recorded.value().job_count() > 0);
   CHECK(replayed.digest() == recorded.value().digest());

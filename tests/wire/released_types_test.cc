@@ -1,26 +1,20 @@
-// Every stored or transmitted type, as a reader at a released feature level sees it, is recorded in
-// tests/cases/wire/level-N.txt. An addition that lacks a level changes that view and fails here.
+// The stored types of the last release are recorded in tests/cases/wire/stored-0.4.0.txt. They
+// include those of all earlier releases, and may only grow.
 #include <doctest/doctest.h>
 
-#include <cstdlib>
 #include <fstream>
-#include <sstream>
+#include <map>
 #include <string>
 #include <type_traits>
 #include <variant>
 
 #include "all_messages.h"
-#include "gpl/core/levels.h"
-#include "gpl/core/releases.h"
-#include "gpl/wire/gang_message.h"
 
 namespace gpl::wire::released {
 
 /// Describes types by their position below a root, so that renaming one changes nothing.
 class Schema {
  public:
-  explicit Schema(FeatureLevel level) : level_(level) {}
-
   template <class T>
   std::string describe() {
     if constexpr (std::is_same_v<T, bool>) {
@@ -28,15 +22,12 @@ class Schema {
     } else if constexpr (std::is_integral_v<T>) {
       return (std::is_signed_v<T> ? "i" : "u") + std::to_string(8 * sizeof(T));
     } else if constexpr (std::is_enum_v<T>) {
-      std::size_t count = 0;
-      for (std::uint64_t number = 0; number < enumerator_count<T>; ++number)
-        if (levels::of(static_cast<T>(number)) <= level_) ++count;
-      return "enum" + std::to_string(count);
+      return "enum" + std::to_string(enumerator_count<T>);
     } else if constexpr (std::is_same_v<T, std::string> || std::is_same_v<T, ByteChain> ||
                          is_text<T>) {
       return "bytes";
     } else if constexpr (is_added_field<T>) {
-      return T::added_in <= level_ ? "+" + describe<typename T::value_type>() : "";
+      return "+" + describe<typename T::value_type>();
     } else if constexpr (is_optional<T>) {
       return describe<typename T::value_type>() + "?";
     } else if constexpr (is_vector<T>) {
@@ -55,27 +46,18 @@ class Schema {
     }
   }
 
-  /// One line for each alternative of a message type.
+  /// Adds the form of each alternative, under the name "ROOT NUMBER".
   template <class... T>
-  std::string lines(const std::string& root, const std::variant<T...>*) {
-    std::string text;
+  void add_each(const std::string& root, const std::variant<T...>*,
+                std::map<std::string, std::string>& forms) {
     std::size_t number = 0;
-    const auto add = [&](const std::string& form) {
-      if (!form.empty()) text += root + " " + std::to_string(number) + " " + form + "\n";
-      ++number;
-    };
-    (add(alternative<T>()), ...);
-    return text;
+    (forms.emplace(root + " " + std::to_string(number++), describe<T>()), ...);
   }
 
  private:
-  template <class T>
-  std::string alternative() {
-    return levels::of(T{}) <= level_ ? describe<T>() : "";
-  }
   template <class... T>
   std::string alternatives(const std::variant<T...>*) {
-    return "<" + join({alternative<T>()...}) + ">";
+    return "<" + join({describe<T>()...}) + ">";
   }
   template <class... T>
   std::string members(TypeList<T...>) {
@@ -87,55 +69,75 @@ class Schema {
       if (!form.empty()) text += (text.empty() ? "" : " ") + form;
     return text;
   }
-
-  FeatureLevel level_;
 };
 
 namespace {
 
-std::string schema_at(FeatureLevel level) {
-  Schema schema(level);
-  const auto variant = [&]<class T>(const char* root, const T*) {
-    return schema.lines(root, static_cast<const T*>(nullptr));
-  };
-  std::string text = variant("command", static_cast<const Command*>(nullptr));
-  text += variant("snapshot", static_cast<const StatePart*>(nullptr));
-  text += variant("request", static_cast<const Question*>(nullptr));
-  text += variant("response", static_cast<const Answer*>(nullptr));
-  text += variant("to-keeper", static_cast<const PeerToKeeper*>(nullptr));
-  text += variant("from-keeper", static_cast<const KeeperToPeer*>(nullptr));
-  text += variant("link", static_cast<const LinkMessage*>(nullptr));
-  text += "gang-plan " + schema.describe<GangPlan>() + "\n";
-  text += "gang-message " + schema.describe<GangMessage>() + "\n";
-  if (level >= AskResources::added_in)
-    text += "resource-record " + schema.describe<ResourceRecord>() + "\n";
-  return text;
+/// Returns the position of the bracket that closes the list in which `at` lies.
+std::size_t end_of_list(std::string_view form, std::size_t at) {
+  for (int depth = 0; at < form.size(); ++at) {
+    if (form[at] == '(' || form[at] == '<') ++depth;
+    if ((form[at] == ')' || form[at] == '>') && depth-- == 0) break;
+  }
+  return at;
+}
+
+/// Whether `now` differs only by Added members, alternatives and enumerators at the ends of lists.
+bool extends(const std::string& recorded, const std::string& now) {
+  std::size_t at = 0;
+  for (std::size_t old = 0; old < recorded.size(); ++old, ++at) {
+    const std::string_view rest = std::string_view(now).substr(std::min(at, now.size()));
+    if (recorded[old] == '>'
+            ? rest.starts_with(' ')
+            : recorded[old] == ')' && (rest.starts_with(" +") || rest.starts_with('+')))
+      at = end_of_list(now, at);
+    if (at >= now.size() || recorded[old] != now[at]) return false;
+    if (recorded[old] != 'm') continue;  // of "enum"
+    std::size_t old_digits = 0;
+    std::size_t digits = 0;
+    if (std::stoul(now.substr(at + 1, 4), &digits) <
+        std::stoul(recorded.substr(old + 1, 4), &old_digits))
+      return false;
+    old += old_digits;
+    at += digits;
+  }
+  return at == now.size();
 }
 
 }  // namespace
 
 TEST_SUITE("released types") {
 
-TEST_CASE("a reader at a released level sees the types that were recorded for it") {
-  for (FeatureLevel level = first_feature_level; level <= newest_feature_level; ++level) {
-    if (level == 2) continue;
-    const std::string path = GPL_TEST_CASES "/wire/level-" + std::to_string(level) + ".txt";
-    const std::string schema = schema_at(level);
-    if (level > last_released_level && std::getenv("GPL_RECORD_LEVEL") != nullptr)
-      std::ofstream(path) << schema;
-    INFO(path << ": a released level must not change. Give the addition an unreleased level "
-                 "(core/feature_level.h), and record that level by running this test with "
-                 "GPL_RECORD_LEVEL=1.");
-    std::ifstream recorded(path);
-    REQUIRE(recorded.is_open());
-    std::istringstream current(schema);
-    std::string expected;
-    for (std::string line; std::getline(current, line);) {
-      std::getline(recorded, expected);
-      REQUIRE(line == expected);
-    }
-    CHECK_FALSE(std::getline(recorded, expected));
+TEST_CASE("only additions at the end count as an extension") {
+  CHECK(extends("(u64 <(bool) ()> enum9)", "(u64 <(bool +i32) (+u8) (i64)> enum10 +(bytes))"));
+  for (const char* changed :
+       {"(u64 enum2 bool)", "(u32 enum2)", "(u64 enum1)", "(u64)", "(+i8 u64 enum2)"})
+    CHECK_FALSE(extends("(u64 enum2)", changed));
+}
+
+TEST_CASE("every stored type extends its form in the last release") {
+  Schema schema;
+  std::map<std::string, std::string> forms = {
+      {"resource-record", schema.describe<ResourceRecord>()},
+      {"results", schema.describe<Results>()},
+      {"roster", schema.describe<RosterIs>()},
+      {"order", schema.describe<AttemptOrder>()},
+      {"outcome", schema.describe<EndedAttempt>()}};
+  schema.add_each("command", static_cast<const Command*>(nullptr), forms);
+  schema.add_each("snapshot", static_cast<const StatePart*>(nullptr), forms);
+  std::ifstream recorded(GPL_TEST_CASES "/wire/stored-0.4.0.txt");
+  REQUIRE(recorded.is_open());
+  for (std::string line; std::getline(recorded, line);) {
+    const std::size_t form = line.find('(');
+    const std::string name = line.substr(0, form - 1);
+    INFO(name << " is now " << forms[name]);
+    CHECK(extends(line.substr(form), forms[name]));
   }
+}
+
+TEST_CASE("the messages that contain stored values keep their numbers") {
+  CHECK(Answer(Results{}).index() == 14);
+  CHECK(LinkMessage(RosterIs{}).index() == 15);
 }
 
 }  // TEST_SUITE("released types")

@@ -1,8 +1,10 @@
+#include "cluster/worker.h"
 #include "commands.h"
 #include "gpl/startup/cluster_removal.h"
 #include "gpl/startup/cluster_setup.h"
 #include "gpl/startup/host_links.h"
 #include "gpl/startup/private_peer.h"
+#include "gpl/startup/worker_control.h"
 #include "gpl/startup/worker_install.h"
 
 namespace gpl::cmd {
@@ -136,10 +138,14 @@ int run_service_step(Call& call) {
   const std::string step = joined(call.options.rest, " ");
   if (step == "start") return startup::start_worker_service();
   if (step == "resume") return startup::resume_worker();
-  if (step == "queue" || step == "queue create")
-    return startup::start_private_peer(step != "queue");
+  if (step == "queue") return startup::start_private_peer(startup::QueueStart::resume);
+  if (step == "queue create") return startup::start_private_peer(startup::QueueStart::create);
+  if (step == "queue replace") return startup::start_private_peer(startup::QueueStart::replace);
   if (TextCursor cursor(step); cursor.take("links "))
     return startup::run_link_step(std::string(cursor.rest()));
+  if (TextCursor cursor(step); cursor.take("check-upgrade"))
+    return startup::check_upgrade(std::string(trimmed(cursor.rest())), check_worker_arguments);
+  if (step == "check-restart") return startup::check_package_restart(check_worker_arguments);
   if (step == "forward") return relay_to_peer_port();
   if (step == "report") return startup::report_worker_persistence();
   if (step == "neighbours") return startup::report_other_clusters();

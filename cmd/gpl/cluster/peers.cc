@@ -8,7 +8,7 @@
 #include "gpl/posix/clock.h"
 #include "gpl/startup/peer_addition.h"
 #include "gpl/views/json.h"
-#include "gpl/wire/status_fields.h"
+#include "gpl/wire/client_message.h"
 
 namespace gpl::cmd {
 namespace {
@@ -139,7 +139,7 @@ std::string peers_fault(const ParsedOptions& options) {
 bool is_only_given_up(client::Session& session, const std::string& peer) {
   const auto status = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
   return status.ok() && std::ranges::any_of(status.value().peers, [&](const auto& each) {
-           return state_of(each) == wire::PeerState::given_up &&
+           return each.state == wire::PeerState::given_up &&
                   (each.view.name == peer || hex(each.id.value) == peer);
          });
 }

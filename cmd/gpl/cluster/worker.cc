@@ -1,10 +1,14 @@
+#include "cluster/worker.h"
+
 #include <cstdlib>
 #include <span>
 
 #include "commands.h"
 #include "gpl/attempt/isolation.h"
 #include "gpl/attempt/keeper.h"
+#include "gpl/attempt/keeper_files.h"
 #include "gpl/config/system_worker.h"
+#include "gpl/core/text.h"
 #include "gpl/engine/allocation.h"
 #include "gpl/helper/root_helper.h"
 #include "gpl/posix/crash_report.h"
@@ -108,15 +112,6 @@ machine that is always on, or as a third peer so that a cluster of two workers
 can lose any one machine.
 )";
 
-Result<bool> check_arguments(const std::vector<std::string>& arguments) {
-  const bool lends = arguments.front() == "worker";
-  const Result<ParsedOptions> options =
-      parse_options(lends ? std::span<const OptionRow>(worker_rows) : coordinator_rows,
-                    {arguments.begin() + 1, arguments.end()});
-  if (!options.ok()) return options.error();
-  return startup::check_restart(options.value(), lends);
-}
-
 std::string action_fault(const ParsedOptions& options, bool lends) {
   if (options.rest.empty()) return "";
   const std::string& action = options.rest.front();
@@ -145,20 +140,24 @@ int control(const ParsedOptions& options, bool lends) {
   if (options.rest.front() == "install") return startup::install_worker(options, worker_rows);
   if (options.rest.front() == "uninstall") return startup::uninstall_worker();
   return options.rest.front() == "stop" ? startup::stop_worker(!lends)
-                                        : startup::restart_worker(check_arguments);
+                                        : startup::restart_worker(check_worker_arguments);
 }
 
 int work(Call& call) { return control(call.options, true); }
 int coordinate(Call& call) { return control(call.options, false); }
 
 int keep(Call& call) {
-  if (call.options.rest.size() != 1) {
+  const std::vector<std::string>& words = call.options.rest;
+  const auto generation = number_in<std::uint32_t>(words.size() == 2 ? words.back() : "0");
+  if (words.empty() || words.size() > 2 || !generation || *generation >= attempt::max_generations) {
     complain(
-        "keeper: this internal command is started by 'gpl worker'. Usage: gpl keeper STATE_DIR");
+        "keeper: this internal command is started by 'gpl worker'. Usage: gpl keeper STATE_DIR "
+        "[GENERATION]");
     return 2;
   }
   attempt::KeeperOptions options;
-  options.state_folder = call.options.rest.front();
+  options.state_folder = words.front();
+  options.generation = *generation;
   options.version = GPL_VERSION;
   posix::record_crash_in(probe::last_crash_path(options.state_folder));
   options.hides_other_gpus = config::is_system_state(options.state_folder);
@@ -196,6 +195,15 @@ int help_as_root(Call&) {
 }
 
 }  // namespace
+
+Status check_worker_arguments(const std::vector<std::string>& arguments) {
+  const bool lends = arguments.front() == "worker";
+  const Result<ParsedOptions> options =
+      parse_options(lends ? std::span<const OptionRow>(worker_rows) : coordinator_rows,
+                    {arguments.begin() + 1, arguments.end()});
+  if (!options.ok()) return options.error();
+  return startup::check_restart(options.value(), lends);
+}
 
 const Command worker_command = {.name = "worker",
                                 .summary = "start, stop or restart this machine's worker",

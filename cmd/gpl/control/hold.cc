@@ -47,7 +47,7 @@ int ask_each(Call& call, const char* command,
 
 int hold(Call& call) {
   for (const client::ChosenJob& chosen : call.jobs)
-    if (status_of(chosen.job).state == JobState::starting)
+    if (chosen.job.status.state == JobState::starting)
       call.voice.say("note: " + name_of_job(chosen.job.id) +
                      " is already assigned to a machine, and may start despite the hold");
   return ask_each(call, "hold", [&](JobId job) {

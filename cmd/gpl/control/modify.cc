@@ -140,7 +140,7 @@ int modify(Call& call) {
     if (!changes_gpus || !client::is_waiting(each.job)) continue;
     if (Status fits = check_new_gpus(*call.session, each.job, change); !fits.ok())
       return complain_of_answer(fits.error(), *call.session);
-    if (status_of(each.job).state != JobState::held) to_hold.push_back(each);
+    if (each.job.status.state != JobState::held) to_hold.push_back(each);
   }
   const auto ignore = [](const client::ChosenJob&, const wire::Answer&) {};
   const auto hold = [](const client::ChosenJob& job) { return wire::HoldJob{job.job.id}; };

@@ -81,13 +81,13 @@ void report_checkpoint(Call& call, const wire::JobSummary& old, JobId rerun) {
     if (generation == Generation::unsaved)
       return call.voice.say(name_of_job(rerun) + " resumes from the files that " +
                             name_of_job(old.id) + " left on its machine");
-    call.voice.say(status_of(job.value().job).checkpoint == CheckpointState::saved
+    call.voice.say(job.value().job.status.checkpoint == CheckpointState::saved
                        ? name_of_job(rerun) + " resumes from the " +
                              (generation == Generation::previous ? "previous" : "newest") +
                              " checkpoint (" + job.value().job.checkpoint + ")"
                        : name_of_job(old.id) + " saved no checkpoint, so " + name_of_job(rerun) +
                              " starts from the beginning");
-  } else if (status_of(old).checkpoint == CheckpointState::saved && !call.options.has("data")) {
+  } else if (old.status.checkpoint == CheckpointState::saved && !call.options.has("data")) {
     call.voice.say(
         "the new job starts without the checkpoint. To continue from it, run 'gpl rerun --resume " +
         std::to_string(old.id.value) + "'");
@@ -95,34 +95,13 @@ void report_checkpoint(Call& call, const wire::JobSummary& old, JobId rerun) {
 }
 
 /// Returns the reruns from which the job's rerun takes its inputs.
-jobspec::Reruns new_producers(Call& call, const wire::JobSummary& old,
-                              const jobspec::Reruns& reruns) {
+jobspec::Reruns new_producers(const wire::JobSummary& old, const jobspec::Reruns& reruns) {
   jobspec::Reruns producers;
   if (!old.description) return producers;
   for (const JobInput& input : *old.description->spec.inputs)
     if (const auto rerun = reruns.find(input.job); rerun != reruns.end() && !rerun->second.empty())
       producers.insert(*rerun);
-  if (producers.empty()) return producers;
-  const Result<wire::ClusterStatus> cluster = client::settled_cluster(*call.session);
-  if (cluster.ok() && *cluster.value().feature_level < decltype(JobInput::layers)::added_in)
-    producers.clear();
   return producers;
-}
-
-/// Until the cluster is upgraded, a rerun keeps its inputs.
-void warn_of_old_inputs(const Call& call, const wire::JobSummary& old,
-                        const jobspec::Reruns& reruns) {
-  if (!old.description || call.options.has("data")) return;
-  for (const JobInput& input : *old.description->spec.inputs)
-    if (const auto rerun = reruns.find(input.job); rerun != reruns.end() && !rerun->second.empty())
-      call.voice.complain(
-          "the rerun of " + name_of_job(old.id) + " still takes " + in_quotes(input.path) +
-          " from " + name_of_job(input.job) + ". To use the files of " +
-          name_of_job(rerun->second.back()) + ", run: " +
-          printable(shell_words(
-              {"gpl", "rerun", std::to_string(old.id.value), "--data",
-               client::selector_of(JobInput{rerun->second.back(), "", "", input.tasks}) + ":" +
-                   input.path + "=" + input.name})));
 }
 
 /// The options that change the jobs, and what applying them needs.
@@ -229,11 +208,8 @@ int rerun(Call& call) {
          ++next)
       if (next->tasks) again.tasks.push_back(array_tasks_of(*next->tasks));
     const std::vector<JobId>& parts = reruns[old.job.id];
-    again.continues =
-        parts.empty() || call.session->level() < decltype(JobDescription::continues)::added_in
-            ? old.job.id
-            : parts.back();
-    again.producers = new_producers(call, old.job, reruns);
+    again.continues = parts.empty() ? old.job.id : parts.back();
+    again.producers = new_producers(old.job, reruns);
     const Result<JobId> job =
         after.ok() ? submit_one_rerun(call, again, changes,
                                       as_now.empty() ? call.voice : client::Voice(true))
@@ -254,7 +230,6 @@ int rerun(Call& call) {
     }
     std::copy(first, next, std::back_inserter(is_anew ? as_now : as_then));
     report_checkpoint(call, old.job, job.value());
-    if (again.producers.empty()) warn_of_old_inputs(call, old.job, reruns);
     jobspec::warn_of_dropped_dependency(*call.session, old.job, reruns, call.voice);
     reruns[old.job.id].push_back(job.value());
     made.push_back({{"job", job.value()}, {"rerun_of", old.job.id}});

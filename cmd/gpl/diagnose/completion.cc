@@ -220,7 +220,8 @@ void add_jobs(Candidates& to, bool several) {
   const wire::ClusterStatus status = cluster();
   for (const auto* jobs : {&status.active, &status.ended})
     for (const wire::JobSummary& job : *jobs)
-      to.add(std::to_string(job.id.value), job.state + ": " + summary(job.name, job.command));
+      to.add(std::to_string(job.id.value), std::string(enumerator_name(job.status.state)) + ": " +
+                                               summary(job.name, job.command));
 }
 
 void add_kept_jobs(Candidates& to) {
@@ -236,7 +237,8 @@ void add_kept_jobs(Candidates& to) {
 }
 
 void add_peers(Candidates& to) {
-  for (const wire::PeerSummary& peer : cluster().peers) to.add(peer.view.name, peer.state);
+  for (const wire::PeerSummary& peer : cluster().peers)
+    to.add(peer.view.name, wire::name_of(peer.state));
 }
 
 /// After `gpl peers drain`, `resume` or `reserve`: the GPUs of the peer, if one was named.

@@ -129,7 +129,8 @@ std::vector<Finding> check_remote_cluster(const config::Folders& folders, bool h
                    : session.error();
   if (status.ok()) return {{Level::ok, "cluster", "responds"}};
   // Without named peers, commands run locally if the cluster is merely out of reach.
-  const bool is_fatal = !choice.peers.empty() || status.error().code == Code::denied;
+  const bool is_fatal = !choice.peers.empty() || status.error().code == Code::denied ||
+                        status.error().code == Code::unsupported;
   return {{is_fatal ? Level::fail : Level::warn, "cluster", status.error().message}};
 }
 
@@ -169,8 +170,7 @@ std::vector<Finding> look(const client::Voice& voice) {
     else if (health.ok())
       add(client::version_findings(GPL_VERSION, session.value()->peer_version(),
                                    cluster.ok() ? cluster.value() : wire::ClusterStatus()));
-    if (health.ok() && cluster.ok() && *cluster.value().feature_level >= wire::AskPools::added_in)
-      add(check_pools(*session.value()));
+    if (health.ok() && cluster.ok()) add(check_pools(*session.value()));
   }
   const bool answers = !found.empty();
   if (!answers) {

@@ -17,6 +17,7 @@
 #include "gpl/client/text_table.h"
 #include "gpl/core/cluster_state.h"
 #include "gpl/core/text.h"
+#include "gpl/migrate/replay_rules.h"
 #include "gpl/store/disk.h"
 #include "gpl/store/segment.h"
 #include "gpl/store/snapshot_file.h"
@@ -163,7 +164,7 @@ Status check_state(store::Disk& disk, const std::string& name) {
     return success();
   });
   if (!mark) return mark.error();
-  const auto state = ClusterState::restore(std::move(parts));
+  const auto state = ClusterState::restore(std::move(parts), migrate::rules_of_level);
   return state ? success() : failure(state.error());
 }
 

@@ -21,7 +21,7 @@
 #include "gpl/posix/clock.h"
 #include "gpl/views/json.h"
 #include "gpl/views/resources_json.h"
-#include "gpl/wire/status_fields.h"
+#include "gpl/wire/client_message.h"
 
 namespace gpl::cmd {
 namespace {
@@ -127,9 +127,7 @@ int show_some(client::Session& session, const Call& call) {
   std::vector<Error> none;
   client::JobScope scope;
   scope.everyone = options.has("everyone");
-  scope.details =
-      options.has("search") ||
-      (options.has("dir") && session.level() < decltype(wire::JobSummary::folder)::added_in);
+  scope.details = options.has("search");
   if (options.rest.empty()) scope.missing = &none;
   auto all = client::choose_jobs(
       session, options.rest.empty() ? std::vector<std::string>{"all"} : options.rest, scope);
@@ -200,7 +198,7 @@ std::vector<Explanation> explain_queued(client::Session& session,
                                         const std::vector<wire::JobSummary>& jobs) {
   std::vector<Explanation> waits(jobs.size());
   for (std::size_t i = 0, left = 10; i < jobs.size() && left > 0; ++i) {
-    if (wire::status_of(jobs[i]).state != JobState::queued) continue;
+    if (jobs[i].status.state != JobState::queued) continue;
     --left;
     auto response =
         session.ask_for<wire::Explained>(wire::AskExplanation{jobs[i].id, {}, {}, true});
@@ -234,7 +232,7 @@ int show_jobs(client::Session& session, const ParsedOptions& options) {
       list.back()["provenance"] = client::provenance_json(jobs[i]);
       list.back()["grid"] = client::grid_status_json(session, jobs[i], chosen.value());
       list.back()["used"] = views::resources_json(used[i], false);
-      if (wire::status_of(jobs[i]).state == JobState::queued)
+      if (jobs[i].status.state == JobState::queued)
         list.back()["estimated_start_ms"] = views::estimated_start_json(waits[i]);
     }
     return print(to_text({{"schema", 1}, {"jobs", std::move(list)}}));
@@ -291,7 +289,7 @@ int show_status(Call& call) {
   const client::Asked check = client::check_queue(*session.value(), is_current);
   const int code = show_selected(*session.value(), call);
   if (code == 0 && session.value()->run_until([&] { return is_current.has_value(); }).ok() &&
-      is_current == false && session.value()->level() >= wire::AskQueue::added_in)
+      is_current == false)
     complain("no leader has confirmed this status, so it may be out of date");
   return code;
 }

@@ -176,7 +176,6 @@ int top(Call& call) {
   }
   Result<wire::ClusterStatus> status = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
   if (!status.ok()) return complain_of_answer(status.error(), session);
-  // gpl 0.1.0 has no measurements.
   wire::ClusterLoad load = session.ask_for<wire::ClusterLoad>(wire::AskLoad{}).value_or({});
   if (const char* kind = std::getenv("TERM");
       !terminal_width() || (kind != nullptr && std::string_view(kind) == "dumb")) {

@@ -192,8 +192,7 @@ Result<Explanation> explain(client::Session* session, client::SubmissionRequest 
   if (session == nullptr) return client::explain_here(request.job.requirement, configuration);
   // Who has its data is known by their content. Files are read only for who asks about some.
   if (request.data.empty()) {
-    if (Status chosen = client::choose_layout(request, session, client::Voice(true)); !chosen.ok())
-      return chosen.error();
+    if (Status chosen = client::choose_layout(request); !chosen.ok()) return chosen.error();
     client::detect_platform(request);
     if (Status settled = client::settle_python(*session, request, client::Voice(true));
         !settled.ok())
@@ -265,7 +264,7 @@ Result<client::RunReport> run(client::Session* session, client::SubmissionReques
   if (const auto& wish = submission.value().job().checkpoint;
       wish && report.ok() && !report.value().interrupted && !report.value().failed_to_start())
     if (const auto job = summary_of(*session, report.value().job);
-        job && status_of(*job).checkpoint != CheckpointState::saved)
+        job && job->status.checkpoint != CheckpointState::saved)
       voice.say("--checkpoint " + relative_path(wish->folder) + " was " + job->checkpoint +
                 (report.value().outcome && std::holds_alternative<Lost>(*report.value().outcome)
                      ? " before the job was lost. To save it sooner, pass --checkpoint-every"

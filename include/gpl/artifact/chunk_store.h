@@ -142,8 +142,7 @@ class ChunkStore {
   /// Whether a tree and all its chunks are there, by their names. To be asked while it is pinned.
   Result<bool> is_whole(const Digest& tree) const;
 
-  /// Lets intakes keep large files in one piece. gpl 0.1.0 does not find their chunks, so call this
-  /// only once a downgrade is no longer supported.
+  /// Lets intakes keep large files in one piece.
   void enable_file_objects() const { folders_->writes_file_objects = true; }
   /// Begins to bring something in. Code::io, or denied.
   Result<Intake> intake() const;

@@ -19,10 +19,8 @@ namespace gpl::artifact {
 class GitCopy {
  public:
   static constexpr const char* sign = ".git/gpl";  ///< a file that no other repository has
-  /// Where gpl 0.3.0 had a wrapper of git, in the copy of a subdirectory.
+  /// Where a stored tree without a layout may have a wrapper of git.
   static constexpr const char* wrapper_directory = ".git/mirror/bin";
-  /// A script for that directory, which runs git unchanged.
-  static const char* const wrapper_stub;
 
   struct Head {
     std::string commit;  ///< "": there is none, and nothing was added
@@ -30,9 +28,8 @@ class GitCopy {
   };
 
   /// Git looks at the work tree of `folder`, if it is in one, while the caller selects its files.
-  /// With `has_layout`, the selection has stored paths, and `.git` goes to the work tree's top.
-  /// Without one, git in a subdirectory only shows the state at submission.
-  explicit GitCopy(const std::string& folder, bool has_layout = false);
+  /// The selection has stored paths, and `.git` goes to the work tree's top.
+  explicit GitCopy(const std::string& folder);
   /// The tracked files that differ from the commit, relative to the work tree's top.
   std::vector<std::string> changed_paths();
   /// As `.git`, unless that is selected, below `at` (with a slash) of the selection; its submodules
@@ -46,13 +43,11 @@ class GitCopy {
   Result<bool> add_submodules(Selection& selection, const std::string& cache_folder,
                               const std::string& at) const;
 
-  std::string top_;     ///< with a slash at its end
-  std::string prefix_;  ///< of the folder below it: "" or "a/b/"
-  std::string key_;     ///< changes with all that matters and that git's status does not tell
+  std::string top_;  ///< with a slash at its end
+  std::string key_;  ///< changes with all that matters and that git's status does not tell
   std::optional<posix::ToolRun> status_;
   std::string status_text_;
-  std::string subdirectory_;  ///< with a layout, in place of `prefix_`
-  bool has_stub_ = false;
+  std::string subdirectory_;  ///< the folder, relative to `top_`
 };
 
 }  // namespace gpl::artifact

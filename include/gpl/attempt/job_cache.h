@@ -17,8 +17,8 @@
 /// The rules of eviction, which cache_eviction.h implements:
 /// - Nothing is evicted while the owner has an attempt or a warm interpreter on the machine. They
 ///   hold a shared lock on STATE/caches/OWNER. Anything can go between two attempts.
-/// - The exception is an environment with the file `pinned_marker`, which older releases do not
-///   write. Its users hold a shared lock on STATE/caches/OWNER/users/NAME, and only they keep it.
+/// - The exception is an environment with the file `pinned_marker`. Its users hold a shared lock on
+///   STATE/caches/OWNER/users/NAME, and only they keep it.
 /// - The unit is an entry of the directory, or of its subdirectory `environments`. A unit vanishes
 ///   in one rename, so a marker of its completeness must be inside it.
 /// - The least recently used unit goes first, by the latest access or change of anything in it.

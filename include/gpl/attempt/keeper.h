@@ -11,7 +11,8 @@ namespace gpl::attempt {
 
 struct KeeperOptions {
   std::string state_folder;              ///< made when missing
-  std::string version;                   ///< of gpl, for people
+  std::string version;                   ///< of gpl
+  std::uint32_t generation = 0;          ///< see keeper_files.h
   std::vector<std::string> forward_env;  ///< the configuration's, see EnvironmentSource::forward
   std::uint64_t output_cap_bytes = std::uint64_t{1} << 30;  ///< of an attempt on disk; >= 64 KiB
   std::vector<std::string> lock_folders = {"/run/lock", "/tmp"};  ///< see DeviceLedger::open
@@ -30,14 +31,14 @@ struct KeeperOptions {
 };
 
 /// The keeper: the process that owns a peer's attempts, with their output and exits on disk
-/// (attempt_folder.h), and that outlives the peer. One a state folder; it serves one peer at a time
-/// over the socket socket_path(STATE, "keeper.sock") (wire/keeper_message.h). When it is killed,
+/// (attempt_folder.h), and that outlives the peer. One for each generation (keeper_files.h); it
+/// serves one peer at a time over its socket (wire/keeper_message.h). When it is killed,
 /// the guards end its attempts, and the next keeper tells that they were lost.
 ///
 /// Returns when no attempt has begun and it has no peer, or the peer retires it, or after SIGTERM,
 /// which ends all attempts first; INT and HUP are ignored. Takes over the process: its signals,
-/// title and children. Must be called in a single-threaded process. Code::busy when the folder has
-/// a keeper.
+/// title and children. Must be called in a single-threaded process. Code::busy when the generation
+/// has a keeper.
 Status run_keeper(const KeeperOptions& options);
 
 }  // namespace gpl::attempt

@@ -122,7 +122,7 @@ struct Hello {
   std::uint8_t word = 0;  ///< the initiator's Role, the responder's HelloOutcome
   ProtocolRange protocols;
   /// The initiator offers AES-GCM for the records, or the responder accepts that offer. It is sent
-  /// as the oldest protocol 0 in place of 1, which makes no difference to releases up to 0.3.0.
+  /// as the oldest protocol 0 in place of 1, which a responder without AES-GCM ignores.
   bool aes_gcm = false;
 };
 

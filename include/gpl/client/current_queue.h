@@ -14,7 +14,7 @@ Result<wire::ClusterStatus> complete_cluster_status(Session& session);
 Asked check_queue(Session& session, std::optional<bool>& is_current);
 
 /// Waits until the peer knows every job that was accepted before the call. Returns false if no
-/// leader confirms that within `timeout`. A peer below feature level 4 is taken to be current.
+/// leader confirms that within `timeout`.
 Result<bool> await_current_queue(Session& session, std::optional<Duration> timeout);
 
 }  // namespace gpl::client

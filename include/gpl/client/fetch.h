@@ -51,7 +51,7 @@ class JobFiles {
 
   /// Why the list may be incomplete, for a person. Empty if it is complete.
   const std::string& lacking() const { return results_.lacking; }
-  /// The tasks whose files are missing. Empty if the peer is gpl 0.1.0.
+  /// The tasks whose files are missing.
   const std::vector<wire::MissingFiles>& missing() const { return *results_.missing; }
 
   /// Whether `--out` names any of the files.

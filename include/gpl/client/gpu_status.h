@@ -35,7 +35,7 @@ struct GpuStatus {
   std::vector<std::string> reserved_for;  ///< the people of a reservation that has started
 };
 
-/// Lists all cards, by peer and index. `load` is empty if the peer is too old to report it.
+/// Lists all cards, by peer and index.
 std::vector<GpuStatus> list_gpus(const wire::ClusterStatus& status, const wire::ClusterLoad& load);
 
 }  // namespace gpl::client

@@ -15,7 +15,6 @@
 #include "gpl/core/result.h"
 #include "gpl/core/time.h"
 #include "gpl/wire/client_message.h"
-#include "gpl/wire/status_fields.h"
 
 namespace gpl::client {
 
@@ -32,7 +31,7 @@ struct ChosenJob {
 
 /// It has no place yet.
 inline bool is_waiting(const wire::JobSummary& job) {
-  const JobState state = status_of(job).state;
+  const JobState state = job.status.state;
   return state == JobState::queued || state == JobState::held || state == JobState::blocked;
 }
 

@@ -10,7 +10,7 @@
 
 namespace gpl::client {
 
-/// Returns one element for each job. It is empty if the job has not run or the peer is too old.
+/// Returns one element for each job. It is empty if the job has not run.
 std::vector<wire::JobResources> fetch_resources(Session& session,
                                                 const std::vector<wire::JobSummary>& jobs);
 

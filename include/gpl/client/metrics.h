@@ -11,7 +11,7 @@
 
 namespace gpl::client {
 
-/// The responses that the metrics are made of. gpl 0.1.0 provides only `status`.
+/// The responses that the metrics are made of.
 struct MetricSources {
   wire::ClusterStatus status;
   wire::ClusterLoad load;

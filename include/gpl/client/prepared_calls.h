@@ -63,11 +63,4 @@ class PreparedCalls {
   posix::Timer watch_end_;
 };
 
-/// The formats besides CallFormat::plain that every peer and keeper supports.
-struct CallFormats {
-  bool packed = false;  ///< and actors
-  bool streamed = false;
-};
-Result<CallFormats> supported_call_formats(Session& session);
-
 }  // namespace gpl::client

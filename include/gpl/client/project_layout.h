@@ -16,9 +16,8 @@ std::string job_path_of(const std::string& text);
 /// How many levels above the current directory the options of a request reach.
 std::size_t reach_of_files(const SubmissionRequest& request);
 
-/// Sets JobSpec::layout, unless the cluster is still being upgraded and no option needs one.
-/// `session` is null for a local run. Call this before files or a lock file are chosen.
-Status choose_layout(SubmissionRequest& request, Session* session, const Voice& voice);
+/// Sets JobSpec::layout. Call this before files or a lock file are chosen.
+Status choose_layout(SubmissionRequest& request);
 
 /// Adds the editable installs and local packages that lie elsewhere in the project, in their
 /// places. Unlike the rest of the project, they come with their untracked files, such as a new

@@ -43,7 +43,7 @@ struct KeptRun {
   std::string outcome;          ///< "exited 3", "signalled 9", "lost"
   std::optional<Duration> ended_uptime;  ///< by probe::count_uptime; a date may be wrong
   std::vector<artifact::Entry> files;    ///< including those of the manifest that are missing
-  /// By path. Empty for a run of gpl 0.1.0, and if there is a `warning`.
+  /// By path. Empty for a run that recorded none, and if there is a `warning`.
   std::map<std::string, RecordedFile> manifest;
   std::string warning;                ///< why the files may be incomplete; usually empty
   std::vector<std::string> left_out;  ///< see AttemptFolder::left_out

@@ -69,8 +69,8 @@ class Session {
   using Anew = std::function<wire::Question()>;
 
   /// Connects, and exchanges hellos. Code::not_found when nobody answers (place.patience),
-  /// Code::denied when the peer refuses this caller or its key, Code::unsupported when the two
-  /// share no protocol; each with the address. `voice` outlives the session.
+  /// Code::denied when the peer refuses this caller or its key, Code::unsupported when the peer
+  /// has another protocol; each with the address. `voice` outlives the session.
   static Result<std::unique_ptr<Session>> connect(PeerPlace place, const Voice& voice);
   const Voice& voice() const { return voice_; }
   Session(const Session&) = delete;
@@ -121,11 +121,8 @@ class Session {
   /// Names the peer to try first if this one's disk is full.
   void prefer_when_full(std::string peer) { preferred_peer_ = std::move(peer); }
   bool connected() const { return greeted_; }
-  /// The version of the peer, and the level agreed with it, as of the latest connection.
+  /// The version of the peer, as of the latest connection.
   const std::string& peer_version() const { return peer_version_; }
-  FeatureLevel level() const { return level_; }
-  /// Hello::job_level, as it was when the connection started.
-  FeatureLevel job_level() const { return job_level_; }
   bool crosses_network() const { return greeted_ && (ssh() || connection_->crosses_network()); }
   /// Set if the session runs through ssh. No other peer can be reached then.
   const std::optional<SshHost>& ssh() const { return place_.ssh; }
@@ -200,8 +197,6 @@ class Session {
   bool said_waiting_ = false;
   bool greeted_ = false;
   std::string peer_version_;
-  FeatureLevel level_ = first_feature_level;
-  FeatureLevel job_level_ = 0;
   std::uint32_t connections_ = 0;
   std::optional<Error> lost_;  ///< for good
   std::map<std::uint32_t, Outstanding> outstanding_;

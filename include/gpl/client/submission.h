@@ -28,9 +28,6 @@ namespace gpl::client {
 /// By which a question that is asked twice makes one job.
 Result<RequestId> draw_request_id();
 
-/// Returns the cluster's status, once the feature level of a new cluster has risen.
-Result<wire::ClusterStatus> settled_cluster(Session& session);
-
 /// Calls `upload` once the session is connected, and again while that fails with Code::busy.
 Status upload_with_retries(Session& session, const std::function<Status()>& upload);
 
@@ -74,8 +71,8 @@ struct SubmissionRequest {  // NOLINT(clang-analyzer-optin.performance.Padding):
 /// it takes, and the request is the same one all along, so that the job is made once.
 class Submission {
  public:
-  /// Selects the files. Each `--data JOB:PATH` becomes an input and a dependency. If JOB was
-  /// submitted below feature level 3, this waits for it and downloads the files instead.
+  /// Selects the files. Each `--data JOB:PATH` becomes an input and a dependency. If JOB
+  /// `has_no_rows`, this waits for it and downloads the files instead.
   /// Code::invalid for an invalid job.
   static Result<Submission> begin(Session& session, SubmissionRequest request, const Voice& voice);
 
@@ -99,7 +96,7 @@ class Submission {
   Status add_input(Session& session, const ChosenJob& chosen, const DataWish& wish, bool is_whole,
                    const Voice& voice);
   Status download_data(Session& session, const wire::JobSummary& producer, const DataWish& wish);
-  Status attach_long_command(Session& session);
+  Status attach_long_command();
   Status make_temp_folder();
   Status take_python();
   Status take_editable_sources(const Voice& voice);

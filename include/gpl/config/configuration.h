@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "gpl/core/device.h"
-#include "gpl/core/feature_level.h"
 #include "gpl/core/lending_hours.h"
 #include "gpl/core/requirement.h"
 #include "gpl/core/result.h"
@@ -60,8 +59,6 @@ struct Configuration {
   /// Jobs cannot open the device nodes of cards that they were not given. If unset, only the system
   /// worker hides them.
   std::optional<bool> hide_other_gpus;
-  /// The cluster's level does not rise above this while the peer is a member.
-  FeatureLevel max_feature_level = newest_feature_level;
   /// Jobs that exceed a limit are killed. If unset, only the system worker kills them.
   std::optional<bool> enforce_limits;
   std::uint32_t max_processes = 16'384;     ///< of one attempt, including threads; 0: no limit

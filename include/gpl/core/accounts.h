@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "gpl/core/feature_level.h"
+#include "gpl/core/added.h"
 #include "gpl/core/peer_view.h"
 #include "gpl/core/quota.h"
 #include "gpl/core/result.h"
@@ -25,7 +25,7 @@ struct UsageClock {
   Instant last_at;  ///< the last timestamp that was accepted
   std::uint64_t elapsed_ms = 0;
   std::uint64_t undecayed_ms = 0;    ///< reported by the leader; less than an hour
-  Hint<4, Instant> resumed_at = {};  ///< the end of the latest gap that was not charged
+  Added<Instant> resumed_at = {};    ///< the end of the latest gap that was not charged
   friend bool operator==(const UsageClock&, const UsageClock&) = default;
 };
 
@@ -37,7 +37,7 @@ struct Account {
   std::uint64_t cpu_ms = 0;
   std::uint64_t decayed_cost = 0;      ///< `cost_of` times milliseconds; halves in seven days
   std::uint64_t charged_until_ms = 0;  ///< a value of UsageClock::elapsed_ms
-  Hint<5, GpuTime> gpu_time = {};
+  Added<GpuTime> gpu_time = {};
   friend bool operator==(const Account&, const Account&) = default;
 };
 
@@ -53,7 +53,6 @@ struct DayRange {
 
 /// One person's usage on one day.
 struct DailyUsage {
-  static constexpr FeatureLevel added_in = 5;
   static constexpr std::size_t max_rows = 50'000;  ///< then the oldest day is dropped
   Day day = 0;
   std::string person;
@@ -65,11 +64,10 @@ struct DailyUsage {
 
 /// A part of a snapshot. Each part repeats the clock and the defaults.
 struct AccountsPart {
-  static constexpr FeatureLevel added_in = 3;
   UsageClock clock;
   QuotaSettings defaults;
   std::vector<Account> accounts;               ///< by person
-  Hint<5, std::vector<DailyUsage>> days = {};  ///< by day and person
+  Added<std::vector<DailyUsage>> days = {};    ///< by day and person
   friend bool operator==(const AccountsPart&, const AccountsPart&) = default;
 };
 
@@ -117,12 +115,12 @@ class Accounts {
 
   const UsageClock& clock() const { return clock_; }
   void set_clock(const UsageClock& clock) { clock_ = clock; }
-  /// Call it before each command once the feature level allows DailyUsage.
+  /// Call it before each command.
   void start_daily_totals() { keeps_days_ = true; }
   /// Advances the clock to a command's timestamp, if that is plausible.
   void observe(Instant at);
   /// Adopts the leader's time of day, and decays all usage by `elapsed`, which is not negative.
-  /// `records_gaps`: the feature level allows UsageClock::resumed_at.
+  /// `records_gaps`: whether to set UsageClock::resumed_at.
   void tick(Instant at, Duration elapsed, bool records_gaps = false);
   /// Charges the person's current use up to the clock. Call it before that use changes.
   void charge(std::string_view person);

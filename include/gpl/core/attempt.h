@@ -9,9 +9,9 @@
 #include <variant>
 #include <vector>
 
+#include "gpl/core/added.h"
 #include "gpl/core/confinement.h"
 #include "gpl/core/device_visibility.h"
-#include "gpl/core/feature_level.h"
 #include "gpl/core/id.h"
 #include "gpl/core/result.h"
 #include "gpl/core/time.h"
@@ -27,7 +27,7 @@ struct Exited {
 struct Signalled {
   int signal = 0;
   bool core_dumped = false;
-  Hint<3, std::optional<LimitExceeded>> exceeded = {};  ///< the reason for a SIGKILL
+  Added<std::optional<LimitExceeded>> exceeded = {};  ///< the reason for a SIGKILL
   friend bool operator==(const Signalled&, const Signalled&) = default;
 };
 /// Why a machine needs its resources back. See eviction.h.
@@ -35,8 +35,8 @@ enum class EvictionCause : std::uint8_t { none = 0, drain = 1, maintenance = 2 }
 /// Its time limit, its GPU idle limit or an eviction ended it.
 struct TimedOut {
   int signal = 0;  ///< that ended it; 0: it ended by itself when told to, or is not known
-  Hint<4, Duration> gpu_idle_limit = {};  ///< set if that limit ended it
-  Hint<5, EvictionCause> eviction = {};
+  Added<Duration> gpu_idle_limit = {};  ///< set if that limit ended it
+  Added<EvictionCause> eviction = {};
 
   bool is_time_limit() const { return gpu_idle_limit.is_default() && eviction.is_default(); }
   friend bool operator==(const TimedOut&, const TimedOut&) = default;
@@ -46,7 +46,7 @@ enum class RequeueRequest : std::uint8_t { none = 0, requeue = 1, requeue_and_ho
 struct Cancelled {
   int signal = 0;  ///< that ended it; 0: it ended by itself when told to, or never ran
   /// The attempt's own request. It is never part of a task's final outcome.
-  Hint<4, RequeueRequest> requeue = {};
+  Added<RequeueRequest> requeue = {};
   friend bool operator==(const Cancelled&, const Cancelled&) = default;
 };
 /// The command never ran.
@@ -55,18 +55,18 @@ struct FailedToStart {
   int exit = 125;       ///< 126 not executable, 127 not found, 125 gpl itself could not
   std::string message;  ///< for a person
   /// The worker lacks the job's locked environment. The task waits for a build, and has not failed.
-  Hint<4, bool> needs_build = {};
+  Added<bool> needs_build = {};
   /// The worker lacks a program that the task needs. Another worker may have it.
-  Hint<5, bool> lacks_program = {};
+  Added<bool> lacks_program = {};
   /// With `needs_build`: the worker hides its cards, so the build takes one of the task's.
-  Hint<5, bool> lends_gpu = {};
+  Added<bool> lends_gpu = {};
   friend bool operator==(const FailedToStart&, const FailedToStart&) = default;
 };
 /// What became of the command is not known.
 struct Lost {
   std::string why;  ///< for a person
   /// None of its processes is left, so the task may run again. Set only for OnLoss::restart.
-  Hint<3, bool> is_gone = {};
+  Added<bool> is_gone = {};
   friend bool operator==(const Lost&, const Lost&) = default;
 };
 /// How a job ended.
@@ -150,11 +150,11 @@ struct Allocation {
   std::vector<DeviceClaim> devices;
   std::string environment;  ///< root of the Python environment chosen; "": none
   /// The host memory that its --gpu-memory takes on a card with unified memory.
-  Hint<4, std::uint64_t> unified_bytes = {};
+  Added<std::uint64_t> unified_bytes = {};
   /// The peer has refused the job before, and no other peer could run it. A new refusal is final.
-  Hint<4, bool> is_last_resort = {};
+  Added<bool> is_last_resort = {};
   /// A nested call that runs on the CPUs of callers, so the peer's load may exceed its offer.
-  Hint<4, bool> borrows_cpus = {};
+  Added<bool> borrows_cpus = {};
 
   std::uint64_t host_bytes() const {
     return memory_bytes + std::min(*unified_bytes, ~memory_bytes);  // saturates
@@ -189,7 +189,7 @@ struct EndedAttempt {
   /// It may have run after its lease was over: the keeper was stopped, or the kernel could not
   /// kill.
   bool outlived_lease = false;
-  Hint<5, std::uint32_t> program_build = {};  ///< of an array's task: see probe::ProgramCheck
+  Added<std::uint32_t> program_build = {};  ///< of an array's task: see probe::ProgramCheck
   friend bool operator==(const EndedAttempt&, const EndedAttempt&) = default;
 };
 
@@ -219,9 +219,9 @@ struct TaskResults {
   bool has_output = false;          ///< standard output or standard error
   bool has_files = false;           ///< output files
   bool has_declared_files = false;  ///< output files that `--out` names, which get a second copy
-  Hint<3, PeerId> holder = {};      ///< the permanent peer to which an ephemeral worker handed them
+  Added<PeerId> holder = {};        ///< the permanent peer to which an ephemeral worker handed them
   /// The output files have at least `bytes_of_size_class`. It is coarse, so that tasks share rows.
-  Hint<5, std::uint8_t> size_class = {};
+  Added<std::uint8_t> size_class = {};
   friend bool operator==(const TaskResults&, const TaskResults&) = default;
 };
 
@@ -251,8 +251,8 @@ struct TasksEnd {
   };
   Refusal refusal = Refusal::none;
   bool began = false;                 ///< needed only where the outcome does not tell
-  Hint<3, TaskResults> results = {};  ///< only for jobs that were submitted at level 3 or later
-  Hint<5, std::uint32_t> program_build = {};  ///< as in EndedAttempt
+  Added<TaskResults> results = {};    ///< unless JobRules::has_no_rows
+  Added<std::uint32_t> program_build = {};  ///< as in EndedAttempt
   friend bool operator==(const TasksEnd&, const TasksEnd&) = default;
 };
 /// An attempt that was given up with its outcome unknown: what it still says is refused. Kept for a

@@ -22,6 +22,7 @@
 #include "gpl/core/job.h"
 #include "gpl/core/one_of.h"
 #include "gpl/core/peer_view.h"
+#include "gpl/core/replay_rules.h"
 #include "gpl/core/result.h"
 #include "gpl/core/run_record.h"
 #include "gpl/core/service_state.h"
@@ -43,8 +44,8 @@ inline bool is_due(Instant from, Instant now) {
 struct RefusedBy {
   PeerId peer;
   std::optional<Instant> until;         ///< nothing: it never can
-  Hint<3, std::uint32_t> repeats = {};  ///< earlier refusals in a row, which lengthen the pause
-  Hint<3, std::string> cause = {};      ///< the peer's message
+  Added<std::uint32_t> repeats = {};    ///< earlier refusals in a row, which lengthen the pause
+  Added<std::string> cause = {};        ///< the peer's message
   friend bool operator==(const RefusedBy&, const RefusedBy&) = default;
 };
 
@@ -71,7 +72,7 @@ struct GangTry {
   std::uint32_t failures = 0;      ///< of those before
   std::optional<Outcome> failure = {};
   bool was_refused = false;         ///< by a peer: it does not count
-  Hint<5, bool> is_cancelled = {};  ///< only for a task of a gang array
+  Added<bool> is_cancelled = {};    ///< only for a task of a gang array
   friend bool operator==(const GangTry&, const GangTry&) = default;
 };
 
@@ -82,7 +83,7 @@ struct JobWorker {
   friend bool operator==(const JobWorker&, const JobWorker&) = default;
 };
 
-/// What level 4 records about the copies of one kind of result.
+/// Further facts about the copies of one kind of result.
 struct MoreCopies {
   static constexpr std::size_t max_holders = 4;
   std::vector<PeerId> holders;
@@ -92,7 +93,7 @@ struct MoreCopies {
 
 /// Where the output and the files of tasks are: for each task, the last attempt that started or
 /// was lost. For a gang, these are the nodes of the last attempt in which any node did. Adjacent
-/// ranges of a job differ in another field. Jobs that were submitted below level 3 have no rows.
+/// ranges of a job differ in another field. See also JobRules::has_no_rows.
 /// The peers that a row names may have been removed from the cluster.
 struct StoredTasks {
   JobId job;
@@ -102,10 +103,10 @@ struct StoredTasks {
   TaskResults results;      ///< empty if the tasks were lost with their worker
   PeerId output_copy = {};  ///< holds a second copy of the output; PeerId{}: there is none
   PeerId files_copy = {};   ///< the same for the files
-  Hint<4, MoreCopies> more_output = {};  ///< besides `output_copy`
-  Hint<4, MoreCopies> more_files = {};   ///< besides `files_copy`
-  Hint<4, MoreCopies> all_files = {};  ///< those of the files' copies that have the undeclared ones
-  Hint<4, std::uint32_t> setup = {};   ///< as in PlacedTasks
+  Added<MoreCopies> more_output = {};  ///< besides `output_copy`
+  Added<MoreCopies> more_files = {};   ///< besides `files_copy`
+  Added<MoreCopies> all_files = {};    ///< those of the files' copies that have the undeclared ones
+  Added<std::uint32_t> setup = {};     ///< as in PlacedTasks
   friend bool operator==(const StoredTasks&, const StoredTasks&) = default;
 };
 
@@ -145,46 +146,39 @@ struct JobRecord {
   /// Of an array: the peers that have run tasks of it, and have their output and files; ascending.
   std::vector<PeerId> workers;
   bool failed_too_often = false;  ///< for its `max_failures`: the rest was cancelled
-  /// Read it through `feature_level`. gpl 0.1.0 silently drops fields from here on when it reads a
-  /// snapshot, so each may be set only once the cluster has reached its level.
-  Hint<3, FeatureLevel> submitted_at_level = {};
+  /// Set only before the cut, when it determines `rules`. 0 then stands for level 1.
+  Added<std::uint32_t> submitted_at_level = {};
   /// Every peer on which an attempt of the job started, or was lost and so may have started, in
   /// order of ID. A peer is added when the start, end or loss is recorded; until then only
-  /// ClusterState::placed_of leads to it. Empty for jobs that were submitted below level 3.
+  /// ClusterState::placed_of leads to it.
   /// Also the peers to which ephemeral workers handed results.
-  Hint<3, std::vector<JobWorker>> attempt_peers = {};
-  Hint<3, Boxed<ServiceState>> service = {};  ///< set if and only if the job is a service
+  Added<std::vector<JobWorker>> attempt_peers = {};
+  Added<Boxed<ServiceState>> service = {};  ///< set if and only if the job is a service
   /// The services of `--service` that have not been ready since the job was submitted.
-  Hint<3, std::vector<std::string>> awaited_services = {};
-  Hint<4, Boxed<FailureHistory>> failure_history = {};  ///< set from its first failed attempt on
+  Added<std::vector<std::string>> awaited_services = {};
+  Added<Boxed<FailureHistory>> failure_history = {};  ///< set from its first failed attempt on
   /// Attempts that left files and were followed by another, one row for each task, oldest first.
   /// Their files remain part of the job's results. Empty for a service.
-  Hint<4, std::vector<StoredTasks>> earlier_attempts = {};
-  Hint<4, std::vector<PeerId>> input_copies = {};  ///< hold its trees and secrets, besides its home
-  Hint<4, std::vector<PeerId>> full_peers = {};    ///< had no room for a copy of its data
-  Hint<4, std::vector<EnvironmentBuild>> builds = {};  ///< one for each peer, oldest first
+  Added<std::vector<StoredTasks>> earlier_attempts = {};
+  Added<std::vector<PeerId>> input_copies = {};  ///< hold its trees and secrets, besides its home
+  Added<std::vector<PeerId>> full_peers = {};    ///< had no room for a copy of its data
+  Added<std::vector<EnvironmentBuild>> builds = {};  ///< one for each peer, oldest first
   /// The distinct setups of its attempts, in order of first use. Read ClusterState::run_record.
-  Hint<4, std::vector<AttemptSetup>> setups = {};
-  Hint<4, Boxed<PackageRecord>> packages = {};
+  Added<std::vector<AttemptSetup>> setups = {};
+  Added<Boxed<PackageRecord>> packages = {};
   /// A nested call for which its caller is waiting without a timeout.
-  Hint<4, bool> is_awaited = {};
-  Hint<4, bool> is_deferred = {};  ///< it waits for BatchScript::begin: see command::BeginJobs
+  Added<bool> is_awaited = {};
+  Added<bool> is_deferred = {};  ///< it waits for BatchScript::begin: see command::BeginJobs
   /// The tasks of a gang array of which any node is assigned. Their earlier attempts are counted
   /// in RetriedTasks, not in GangTry.
-  Hint<5, std::map<TaskId, GangTry>> task_gangs = {};
+  Added<std::map<TaskId, GangTry>> task_gangs = {};
   /// The first two values of TasksEnd::program_build, each with the name of its first worker.
-  Hint<5, std::map<std::uint32_t, std::string>> program_builds = {};
-  Hint<5, Boxed<JobOversight>> oversight = {};
+  Added<std::map<std::uint32_t, std::string>> program_builds = {};
+  Added<Boxed<JobOversight>> oversight = {};
+  Added<JobRules> rules = {};
 
-  /// The cluster's level when the job was submitted. A rule that is introduced at a later level
-  /// does not apply to this job.
-  FeatureLevel feature_level() const {
-    return submitted_at_level.is_default() ? first_feature_level : *submitted_at_level;
-  }
-  /// The reports of an older job cannot say who holds its results.
-  bool may_run_on_ephemeral() const {
-    return feature_level() >= decltype(TaskResults::holder)::added_in;
-  }
+  /// Without rows, the state cannot say who holds the results of an ephemeral worker.
+  bool may_run_on_ephemeral() const { return !rules->has_no_rows; }
   /// Requires a service.
   const ServiceState& service_state() const { return **service; }
   bool has_ended() const { return ended_at.has_value(); }
@@ -202,10 +196,6 @@ struct JobRecord {
   /// Compares what the descriptions say.
   friend bool operator==(const JobRecord& a, const JobRecord& b);
 };
-
-/// Whether a worker may give back a node of this gang that has not started. Below level 4, that
-/// would cancel the job.
-inline bool may_return_nodes(const JobRecord& job) { return job.feature_level() >= 4; }
 
 /// Tasks of a job that are to be placed. Ranges of a job that touch differ in `from`.
 struct WaitingTasks {
@@ -250,21 +240,21 @@ struct PlacedTasks {
     friend bool operator==(const Begun&, const Begun&) = default;
   };
   std::optional<Begun> begun;
-  Hint<3, ReplicaState> replica = {};  ///< only for a service
-  Hint<3, bool> is_preempted = {};     ///< the peer must stop all tasks: command::Preempt
+  Added<ReplicaState> replica = {};  ///< only for a service
+  Added<bool> is_preempted = {};     ///< the peer must stop all tasks: command::Preempt
   /// The assignment that opened its slot, if it was assigned ahead (command::PlaceAhead). When it
   /// takes over the allocation, `placed_at` becomes that time.
-  Hint<4, AttemptId> slot = {};
-  Hint<4, GpuIdleness> idleness = {};  ///< the stage `stopping` implies `is_preempted`
+  Added<AttemptId> slot = {};
+  Added<GpuIdleness> idleness = {};  ///< the stage `stopping` implies `is_preempted`
   /// Its position in JobRecord::setups, from 1. 0: it has not started, or has no GPUs and no
   /// environment of the worker. A position beyond the end is unknown.
-  Hint<4, std::uint32_t> setup = {};
+  Added<std::uint32_t> setup = {};
   /// Those of `cancelled` that are queued again when they have stopped: command::Requeue.
-  Hint<4, std::vector<TaskRange>> requeued = {};
+  Added<std::vector<TaskRange>> requeued = {};
   /// Its former allocation, after command::FreeResources has emptied `allocation`.
-  Hint<5, Boxed<Allocation>> freed = {};
+  Added<Boxed<Allocation>> freed = {};
   /// Set with `is_preempted` if tasks that have started end instead of restarting: command::Evict.
-  Hint<5, EvictionCause> eviction = {};
+  Added<EvictionCause> eviction = {};
 
   /// The resources on which its tasks run or ran.
   const Allocation& granted() const { return *freed ? **freed : allocation; }
@@ -290,7 +280,7 @@ struct PeerRecord {
   Instant reported_at;              ///< its last report
   std::optional<Instant> down_at;   ///< nothing: it answers, as far as is known
   bool is_given_up = false;         ///< it is down, and is to be forgotten: command::GiveUpPeer
-  Hint<5, AccessRules> rules = {};  ///< by number; some may have ended
+  Added<AccessRules> rules = {};    ///< by number; some may have ended
   friend bool operator==(const PeerRecord&, const PeerRecord&) = default;
 };
 
@@ -300,10 +290,10 @@ struct StateCounters {
   JobId next_job{1};
   AttemptId next_attempt{1};
   std::uint64_t epoch = 0;
-  FeatureLevel feature_level = first_feature_level;
+  std::uint32_t feature_level = 1;  ///< `current_level` from the cut on
   std::uint64_t digest = 0;
   std::vector<RequestId> withdrawn = {};  ///< before their submits came: the latest
-  Since<4, HistoryLimits> history = {};
+  Added<HistoryLimits> history = {};
   friend bool operator==(const StateCounters&, const StateCounters&) = default;
 };
 struct JobsPart {
@@ -341,23 +331,19 @@ struct DescriptionsPart {
   friend bool operator==(const DescriptionsPart&, const DescriptionsPart&) = default;
 };
 struct StoredPart {
-  static constexpr FeatureLevel added_in = 3;
   std::vector<StoredTasks> tasks;  ///< by job and task
   friend bool operator==(const StoredPart&, const StoredPart&) = default;
 };
 struct AuditPart {
-  static constexpr FeatureLevel added_in = 3;
   std::vector<AuditEvent> events;  ///< by kind and number
   friend bool operator==(const AuditPart&, const AuditPart&) = default;
 };
 /// Present only if the roster is in use.
 struct RosterPart {
-  static constexpr FeatureLevel added_in = 3;
   Roster roster;
   friend bool operator==(const RosterPart&, const RosterPart&) = default;
 };
 struct PoolsPart {
-  static constexpr FeatureLevel added_in = 3;
   std::vector<PoolRecord> pools;  ///< by ID
   friend bool operator==(const PoolsPart&, const PoolsPart&) = default;
 };
@@ -434,8 +420,8 @@ struct State;
 /// costs the loop nothing.
 class ClusterState {
  public:
-  /// Empty, at feature level 1 and epoch 0.
-  ClusterState();
+  /// Empty, at level 1 and epoch 0. Without `rules`, the current rules apply at every level.
+  explicit ClusterState(RulesOfLevel rules = nullptr);
   ~ClusterState();
   ClusterState(ClusterState&&) noexcept;
   ClusterState& operator=(ClusterState&&) noexcept;
@@ -524,7 +510,7 @@ class ClusterState {
   /// The rows of the tasks that have ended, clipped to `among`. A task that never started has none.
   std::vector<StoredTasks> stored(JobId id, std::optional<TaskRange> among = {}) const;
   /// The rows of all attempts that left files, including earlier attempts and tasks that are to run
-  /// again. For a service, and below level 4, only those that `stored` returns.
+  /// again. For a service, only those that `stored` returns.
   std::vector<StoredTasks> stored_files(JobId id, std::optional<TaskRange> among = {}) const;
   std::optional<Outcome> outcome_of(JobId id, TaskId task) const;
   /// The number of its present try, or of its next one, from 1.
@@ -568,8 +554,8 @@ class ClusterState {
   const PoolRecord* find_pool(std::uint64_t id) const;
 
   std::uint64_t epoch() const;
-  /// The highest level that commands may use. It never decreases.
-  FeatureLevel feature_level() const;
+  /// Whether the cut has been applied.
+  bool is_past_cut() const;
   /// Ids that the next new job gets, and the next placing.
   JobId next_job() const;
   AttemptId next_attempt() const;
@@ -583,7 +569,7 @@ class ClusterState {
   /// Code::invalid when the parts are not those of a state (they may be hostile), with what is
   /// wrong; Code::unsupported when a newer gpl wrote them. What is restored gives every later
   /// answer as the state that was frozen.
-  static Result<ClusterState> restore(std::vector<StatePart> parts);
+  static Result<ClusterState> restore(std::vector<StatePart> parts, RulesOfLevel rules = nullptr);
 
  private:
   explicit ClusterState(std::unique_ptr<State> state);

@@ -23,10 +23,8 @@
 /// changes nothing. One that asks for what already is so is fine, and changes nothing either.
 ///
 /// A command's number in the log is its place in the variant `Command`. Numbers and members never
-/// change, because old logs must stay readable. Additions go at the end and carry a feature level
-/// (feature_level.h). The leader proposes SetFeatureLevel once every member supports the level, and
-/// nothing above the cluster's level is proposed or applied. Two releases therefore agree on every
-/// command that both apply. A peer that meets a level above its newest must stop.
+/// change, because old logs must stay readable. Additions go at the end: see
+/// docs/internals/changing-formats.md.
 namespace gpl::command {
 
 /// Tasks of one job to one peer, which runs them one after the other, in order, on what is
@@ -54,9 +52,9 @@ struct Submit {
   JobDescription job;
   std::vector<Placing> placings;
   Instant at;
-  Hint<4, std::string> packages = {};  ///< PackageRecord::list, if the state lacks it
+  Added<std::string> packages = {};  ///< PackageRecord::list, if the state lacks it
   /// The job gets at least this number, because local runs have taken the lower ones.
-  Hint<5, JobId> lowest_id = {};
+  Added<JobId> lowest_id = {};
   friend bool operator==(const Submit&, const Submit&) = default;
 };
 /// Not of a job that is held, or blocked by a dependency; at most as many placings of an array at a
@@ -78,7 +76,7 @@ struct PlaceGang {
   JobId job;
   std::vector<Node> nodes;
   Instant at;
-  Since<5, TaskId> task = {};  ///< of a gang array
+  Added<TaskId> task = {};  ///< of a gang array
   friend bool operator==(const PlaceGang&, const PlaceGang&) = default;
 };
 /// The attempt runs. Of most that are short only their end is told.
@@ -107,7 +105,7 @@ struct Report {
   Duration took;  ///< all of them, by the peer's clock: what is placed next follows from that
   Instant at;
   /// How long before `at` the last of them ended, if the peer was down or cut off meanwhile.
-  Hint<4, Duration> delay = {};
+  Added<Duration> delay = {};
   friend bool operator==(const Report&, const Report&) = default;
 };
 /// Tasks that wait end as cancelled; attempts are told to end, each time anew, and are under way
@@ -116,21 +114,21 @@ struct Cancel {
   JobId job;
   std::optional<TaskRange> tasks;
   Instant at;
-  Hint<5, Actor> by = {};
+  Added<Actor> by = {};
   friend bool operator==(const Cancel&, const Cancel&) = default;
 };
 /// Nothing more of the job is placed until it is released.
 struct Hold {
   JobId job;
   Instant at;
-  Hint<5, Actor> by = {};
-  Since<5, bool> locks = {};  ///< sets JobOversight::is_hold_locked
+  Added<Actor> by = {};
+  Added<bool> locks = {};  ///< sets JobOversight::is_hold_locked
   friend bool operator==(const Hold&, const Hold&) = default;
 };
 struct Release {
   JobId job;
   Instant at;
-  Hint<5, Actor> by = {};
+  Added<Actor> by = {};
   friend bool operator==(const Release&, const Release&) = default;
 };
 /// A peer reports for work, or what it offers has changed. `life` is its keeper's: another one
@@ -176,9 +174,8 @@ struct Prune {
   Instant at;
   friend bool operator==(const Prune&, const Prune&) = default;
 };
-/// Every peer understands commands up to this level. Never goes down. Refused with
-/// Code::unsupported above `newest_feature_level`: then this peer must stop, it is left behind. To
-/// be proposed once the offers of all peers name that level or a later one.
+/// Selects the rules for the entries that follow (replay_rules.h). The level never goes down.
+/// Refused with Code::unsupported above `current_level`, and this peer must then stop.
 struct SetFeatureLevel {
   std::uint32_t level = 0;
   Instant at;
@@ -195,9 +192,9 @@ struct Modify {
   JobId job;
   JobChange change;
   Instant at;
-  Hint<5, Actor> by = {};
+  Added<Actor> by = {};
   /// The new values become JobOversight::ceilings. Otherwise an administrator's change lifts them.
-  Since<5, bool> locks = {};
+  Added<bool> locks = {};
 
   friend bool operator==(const Modify&, const Modify&) = default;
 };
@@ -229,15 +226,15 @@ struct Checkpoint {
   ContentId was;
   std::vector<PeerId> holders;
   Instant at;
-  Hint<4, bool> is_deleted = {};  ///< only in the state: its last holder no longer has it
+  Added<bool> is_deleted = {};  ///< only in the state: its last holder no longer has it
   /// Only in the state: an earlier job saved it, so the rest of `tree` is that job's.
-  Hint<4, bool> is_inherited = {};
+  Added<bool> is_inherited = {};
   /// It holds just the output files of a node of a gang, which still resumes from node 0's.
-  Since<4, bool> has_only_outputs = {};
-  Hint<4, bool> has_outputs = {};  ///< it holds files that `--out` names
-  Hint<5, Keeps> keeps = {};
-  Hint<5, ContentId> older_was = {};         ///< the previous generation until now
-  Hint<5, std::optional<Older>> older = {};  ///< only in the state: the previous generation
+  Added<bool> has_only_outputs = {};
+  Added<bool> has_outputs = {};  ///< it holds files that `--out` names
+  Added<Keeps> keeps = {};
+  Added<ContentId> older_was = {};         ///< the previous generation until now
+  Added<std::optional<Older>> older = {};  ///< only in the state: the previous generation
 
   friend bool operator==(const Checkpoint&, const Checkpoint&) = default;
 };
@@ -254,10 +251,8 @@ struct GiveUpPeer {
 /// `holder` has stored a durable copy, or has deleted it. Tasks whose attempts in `placing` have no
 /// StoredTasks row are ignored. Refused if the job or the holder is unknown.
 ///
-/// Below level 4, a new copy replaces the one on record, and the tasks' worker is refused. From
-/// then on a copy is added, and the worker can report whether it still has the originals.
+/// The worker can also report whether it still has the originals.
 struct Copied {
-  static constexpr FeatureLevel added_in = 3;
   static constexpr std::size_t max_ranges = 1000;
   enum class What : std::uint8_t {
     output,
@@ -273,19 +268,18 @@ struct Copied {
   PeerId holder;
   bool dropped = false;
   Instant at;
-  Since<4, ContentId> tree = {};  ///< identifies a checkpoint
+  Added<ContentId> tree = {};  ///< identifies a checkpoint
   /// Nothing was stored or deleted. The holder lacks room, so others should copy this job's data.
-  Since<4, bool> is_declined = {};
+  Added<bool> is_declined = {};
   friend bool operator==(const Copied&, const Copied&) = default;
 };
 
 /// The readiness of a replica has changed. Has no effect if the attempt has ended.
 struct SetReadiness {
-  static constexpr FeatureLevel added_in = 3;
   Fence attempt;
   Readiness readiness = Readiness::unready;
   Instant at;
-  Hint<4, bool> is_on_trial = {};  ///< see ReplicaState
+  Added<bool> is_on_trial = {};  ///< see ReplicaState
   friend bool operator==(const SetReadiness&, const SetReadiness&) = default;
 };
 
@@ -294,21 +288,19 @@ struct SetReadiness {
 /// of the previous version. Those get their resources back if the update fails. If `placing` has no
 /// peer, nothing is reserved.
 struct ReplaceReplicas {
-  static constexpr FeatureLevel added_in = 3;
   JobId job;
   Placing placing;
   std::vector<PlacingName> replaced;
   Instant at;
   /// In a move: the replica keeps serving until its replacement is ready.
-  Since<4, bool> overlaps = {};
+  Added<bool> overlaps = {};
   /// The update `job` has reached its --update-timeout, and is rolled back. Nothing is replaced.
-  Since<4, bool> abandons_update = {};
+  Added<bool> abandons_update = {};
   friend bool operator==(const ReplaceReplicas&, const ReplaceReplicas&) = default;
 };
 
 /// Starts an idle service again. Has no effect on any other job.
 struct Wake {
-  static constexpr FeatureLevel added_in = 3;
   JobId job;
   Instant at;
   friend bool operator==(const Wake&, const Wake&) = default;
@@ -316,7 +308,6 @@ struct Wake {
 
 /// Changes a share or caps. Running jobs are not stopped.
 struct SetQuota {
-  static constexpr FeatureLevel added_in = 3;
   QuotaChange change;
   Instant at;
   friend bool operator==(const SetQuota&, const SetQuota&) = default;
@@ -324,7 +315,6 @@ struct SetQuota {
 
 /// Keeps the usage clock moving while the log is quiet, and decays usage. The leader proposes it.
 struct UsageTick {
-  static constexpr FeatureLevel added_in = 3;
   static constexpr Duration max_elapsed = seconds(std::int64_t{7} * 86400);
   Duration elapsed;  ///< since this leader's previous tick, on its steady clock
   Instant at;
@@ -334,7 +324,6 @@ struct UsageTick {
 /// Stops an assignment of a preemptible job or on an ephemeral worker, or all nodes of its gang.
 /// The tasks are queued again without using a retry. Has no effect if the assignment has ended.
 struct Preempt {
-  static constexpr FeatureLevel added_in = 3;
   PlacingName placing;
   Instant at;
   friend bool operator==(const Preempt&, const Preempt&) = default;
@@ -344,7 +333,6 @@ struct Preempt {
 /// that opened it. Each gets an assignment without resources, and the oldest one that is left holds
 /// the allocation. A job that cannot share the slot stays queued. Refused if the slot has ended.
 struct PlaceAhead {
-  static constexpr FeatureLevel added_in = 4;
   static constexpr std::size_t max_waiting = 64;  ///< in one slot
   PeerId peer;
   PlacingName slot;
@@ -357,7 +345,6 @@ struct PlaceAhead {
 /// is stopping. The stage `stopping` acts like Preempt, but the attempt ends as TimedOut. It is
 /// refused unless all nodes of the attempt were warned and the waiter is still queued.
 struct SetGpuIdleness {
-  static constexpr FeatureLevel added_in = 4;
   PlacingName placing;
   GpuIdleness idleness;
   Instant at;
@@ -366,7 +353,6 @@ struct SetGpuIdleness {
 
 /// Changes the given members of the cluster's HistoryLimits. The leader applies them with Prune.
 struct SetHistoryLimits {
-  static constexpr FeatureLevel added_in = 4;
   std::optional<Duration> age;
   std::optional<std::uint64_t> jobs;
   Instant at;
@@ -377,18 +363,16 @@ struct SetHistoryLimits {
 /// however they exit, without using a retry. A later Cancel overrides this. Refused if none of the
 /// tasks is assigned.
 struct Requeue {
-  static constexpr FeatureLevel added_in = 4;
   JobId job;
   std::optional<TaskRange> tasks;  ///< unset: all
   bool holds = false;              ///< also acts like Hold
   Instant at;
-  Hint<5, Actor> by = {};
+  Added<Actor> by = {};
   friend bool operator==(const Requeue&, const Requeue&) = default;
 };
 
 /// Unblocks the first `max_jobs` jobs whose begin time is not after `at`. The leader proposes it.
 struct BeginJobs {
-  static constexpr FeatureLevel added_in = 4;
   std::uint32_t max_jobs = 1000;
   Instant at;
   friend bool operator==(const BeginJobs&, const BeginJobs&) = default;
@@ -397,7 +381,6 @@ struct BeginJobs {
 /// All processes of an assignment are gone, but its results are not durable yet. Other jobs may
 /// have its resources. Has no effect if the assignment has ended or shares a slot.
 struct FreeResources {
-  static constexpr FeatureLevel added_in = 5;
   PlacingName placing;
   Duration delay;  ///< as in Report
   Instant at;
@@ -407,7 +390,6 @@ struct FreeResources {
 /// A worker's measurements since its last such command, for the accounts of the jobs' owners. Jobs
 /// that did not run there are ignored.
 struct AddGpuTime {
-  static constexpr FeatureLevel added_in = 5;
   static constexpr std::size_t max_jobs = 1024;
   PeerId peer;
   std::map<JobId, GpuTime> jobs;
@@ -418,7 +400,6 @@ struct AddGpuTime {
 /// Stands for the preceding Submit of its log entry, with another request, time and payload. The
 /// payload is JobSpec::sealed if that is set, and otherwise JobSpec::calls. See bursts.h.
 struct RepeatSubmit {
-  static constexpr FeatureLevel added_in = 5;
   RequestId request;
   std::string head;
   std::uint32_t shared_bytes = 0;  ///< follow `head`, from the same offset of the preceding payload
@@ -430,7 +411,6 @@ struct RepeatSubmit {
 /// Queues calls again that their home peer has not granted and never will. One that has ended, or
 /// holds its slot by now, is left alone.
 struct RecallCalls {
-  static constexpr FeatureLevel added_in = 5;
   static constexpr std::size_t max_calls = 1024;
   std::vector<PlacingName> calls;
   Instant at;
@@ -440,7 +420,6 @@ struct RecallCalls {
 /// Removes a peer's access rules that have ended, and those with these numbers. Then adds one,
 /// which replaces a rule with the same start and either the same people or the same end.
 struct ChangeRules {
-  static constexpr FeatureLevel added_in = 5;
   PeerId peer;
   std::vector<std::uint32_t> removed;
   std::optional<AccessRule> added;
@@ -452,7 +431,6 @@ struct ChangeRules {
 /// restarted is queued again as after Preempt, and any other attempt ends as TimedOut. Has no
 /// effect if the assignment has ended or is stopping.
 struct Evict {
-  static constexpr FeatureLevel added_in = 5;
   PlacingName placing;
   EvictionCause cause = EvictionCause::drain;
   std::string by;
@@ -465,12 +443,6 @@ struct Evict {
 namespace gpl {
 
 using CopyKind = command::Copied::What;
-template <>
-inline constexpr AddedEnumerator<CopyKind> added<CopyKind::all_files> = {4, CopyKind::files};
-template <>
-inline constexpr AddedEnumerator<CopyKind> added<CopyKind::inputs> = {4, CopyKind::files};
-template <>
-inline constexpr AddedEnumerator<CopyKind> added<CopyKind::checkpoint> = {4, CopyKind::files};
 
 /// In the order of their numbers in the log: append only.
 struct Commands
@@ -489,9 +461,6 @@ using Command = OneOf<Commands>;
 
 /// "submit", "place gang", ...
 std::string_view name_of(const Command& command);
-
-/// The feature level from which on the command may be in the log.
-FeatureLevel feature_level_of(const Command& command);
 
 }  // namespace gpl
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "gpl/core/feature_level.h"
+#include "gpl/core/added.h"
 #include "gpl/core/time.h"
 
 /// The account and the limits under which a worker runs a job.
@@ -26,7 +26,7 @@ struct Isolation {
   /// Directories of the worker that the job may read: its Python environment and its arguments.
   std::vector<std::string> readable = {};
   /// The name from which the root helper resolves the same account. See config::resolve_account.
-  Hint<4, std::string> owner = {};
+  Added<std::string> owner = {};
   friend bool operator==(const Isolation&, const Isolation&) = default;
 };
 
@@ -36,7 +36,7 @@ struct ResourceLimits {
   std::uint32_t processes = 0;  ///< each thread counts
   bool is_enforced = false;     ///< otherwise the job only gets a warning
   /// The longest grace period, and the longest that a preempted attempt may take to stop.
-  Hint<4, std::optional<Duration>> max_grace = {};
+  Added<std::optional<Duration>> max_grace = {};
   friend bool operator==(const ResourceLimits&, const ResourceLimits&) = default;
 };
 

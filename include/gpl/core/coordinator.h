@@ -52,9 +52,9 @@ struct CoordinatorOptions {
 };
 
 /// What a leader does about peers: it answers how far the log is, calls those unreachable that ask
-/// no more, counts their leases, forgets those that were given up, raises the feature level, and
-/// has waiting tasks placed. A state machine without input or output; nothing in it outlives the
-/// leadership. What peers do about their attempts follows from the state (Worker).
+/// no more, counts their leases, forgets those that were given up, and has waiting tasks placed. A
+/// state machine without input or output; nothing in it outlives the leadership.
+/// What peers do about their attempts follows from the state (Worker).
 ///
 /// Feed it an event, take the proposals, append them, and say so; it proposes nothing more until
 /// all that it proposed has been applied. While it does not lead, events change nothing.
@@ -88,17 +88,14 @@ class Coordinator {
   void pass(const LeaderView& view);
   void count_leases(const LeaderView& view, PeerId peer);
   void tick_usage(const LeaderView& view);
-  void raise_level(const LeaderView& view);
   void place(const LeaderView& view);
 
   PlacementRule rule_;
   CoordinatorOptions options_;
   bool leads_ = false;
   Moment began_;
-  std::map<PeerId, Moment> heard_;         ///< when a peer was last answered
-  std::map<PeerId, FeatureLevel> levels_;  ///< from each peer's last renewal
+  std::map<PeerId, Moment> heard_;  ///< when a peer was last answered
   Moment usage_ticked_;
-  Moment next_raise_;
   Moment next_pass_;
   Moment next_place_;
   std::optional<Moment> retry_at_;

@@ -11,9 +11,6 @@
 /// The planner for everything that must outlive a machine. See docs/internals/results.md.
 namespace gpl {
 
-/// Below this level, only the output and declared files of ended tasks are planned. They get one
-/// copy, which comes from their worker.
-inline constexpr FeatureLevel repair_level = 4;
 /// A holder that has been unreachable for this long is replaced.
 inline constexpr Duration absence_before_repair = seconds(600);
 
@@ -119,7 +116,7 @@ struct CopyCounts {
 };
 
 /// Unreachable members count, and so do the declared files of earlier attempts. Returns nothing if
-/// the job was submitted below level 3, or if no task left anything. The time is linear in the
+/// the job has no rows, or if no task left anything. The time is linear in the
 /// job's StoredTasks rows. An array has one row for each assignment, which is about two seconds of
 /// work, and more if adjacent tasks differ in results.
 std::optional<CopyCounts> count_copies(const ClusterState& state, const JobRecord& job);

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "gpl/core/feature_level.h"
+#include "gpl/core/added.h"
 #include "gpl/core/members.h"
 #include "gpl/core/result.h"
 #include "gpl/core/time.h"
@@ -88,28 +88,28 @@ struct Accelerator {  // NOLINT(clang-analyzer-optin.performance.Padding): the o
   std::vector<Partition> partitions;
   bool usable = false;
   std::vector<std::string> problems;       ///< for people
-  Hint<3, std::string> architecture = {};  ///< AMD's compiler target, such as "gfx1100"
-  Hint<3, bool> integrated = {};           ///< part of a desktop or laptop processor
+  Added<std::string> architecture = {};    ///< AMD's compiler target, such as "gfx1100"
+  Added<bool> integrated = {};             ///< part of a desktop or laptop processor
   /// NVIDIA's compute mode allows only one process at a time.
-  Hint<3, bool> exclusive = {};
+  Added<bool> exclusive = {};
   /// If set, `usable` is false and the first of `problems` is the reason.
-  Hint<4, DeviceOutage> outage = {};
+  Added<DeviceOutage> outage = {};
   /// Its owner has drained it. It keeps its running jobs, so `usable` is unaffected.
-  Hint<4, bool> drained = {};
+  Added<bool> drained = {};
   /// The memory that programs outside gpl hold. Absent if it is not being measured.
-  Hint<4, std::optional<std::uint64_t>> outside_bytes = {};
-  Hint<4, BusyGpus> when_busy = {};
+  Added<std::optional<std::uint64_t>> outside_bytes = {};
+  Added<BusyGpus> when_busy = {};
   /// The quality of the connection to each card of this kind, by `index`. Higher is better, and 0
   /// or a missing entry is unknown.
-  Hint<4, std::vector<std::uint32_t>> links = {};
+  Added<std::vector<std::uint32_t>> links = {};
   /// Some cards before it are not offered, but all of them work, so `index` still selects it.
-  Hint<4, bool> has_certain_index = {};
+  Added<bool> has_certain_index = {};
   /// The locks of local runs and of other clusters' jobs, at most one for the card and each slice.
-  Hint<5, std::vector<DeviceHold>> foreign_holds = {};
+  Added<std::vector<DeviceHold>> foreign_holds = {};
   /// The driver's total is missing (GB10) or includes the kernel's file cache (GH200), so only the
   /// memory of listed processes counts as used.
-  Hint<5, bool> counts_processes = {};
-  Hint<5, bool> has_display = {};
+  Added<bool> counts_processes = {};
+  Added<bool> has_display = {};
   friend bool operator==(const Accelerator&, const Accelerator&) = default;
 };
 
@@ -151,12 +151,6 @@ enum class ContainerRuntime : std::uint8_t {
   singularity = 2,
   docker = 3
 };
-template <>
-inline constexpr AddedEnumerator<ContainerRuntime> added<ContainerRuntime::singularity> = {
-    4, ContainerRuntime::apptainer, true};
-template <>
-inline constexpr AddedEnumerator<ContainerRuntime> added<ContainerRuntime::docker> = {
-    4, ContainerRuntime::podman, true};
 
 /// The machine around them.
 struct HostFacts {
@@ -167,12 +161,12 @@ struct HostFacts {
   int cpus = 0;                    ///< that this process may use
   std::uint64_t memory_bytes = 0;  ///< 0: unknown (no /proc)
   std::string libc = {};  ///< the version of its GNU C library, "2.36"; "": unknown, or another one
-  Hint<3, std::vector<ContainerRuntime>> container_runtimes = {};  ///< the preferred one first
+  Added<std::vector<ContainerRuntime>> container_runtimes = {};  ///< the preferred one first
   /// The kernel starts an emulator for programs of these architectures.
-  Hint<3, std::vector<std::string>> emulated_architectures = {};
+  Added<std::vector<std::string>> emulated_architectures = {};
   /// Those of `container_runtimes` that cannot pass this machine's NVIDIA cards to a container.
-  Hint<4, std::vector<ContainerRuntime>> runtimes_without_cuda = {};
-  Hint<5, bool> can_mount = {};  ///< its jobs can have mounts of their own
+  Added<std::vector<ContainerRuntime>> runtimes_without_cuda = {};
+  Added<bool> can_mount = {};  ///< its jobs can have mounts of their own
   friend bool operator==(const HostFacts&, const HostFacts&) = default;
 };
 

@@ -24,7 +24,7 @@ struct FrameworkBuild {
   std::vector<std::string> warnings;
   /// The targets that its files record, such as "sm_86", "compute_90" (PTX) or "gfx1100". Empty if
   /// they record none.
-  Hint<3, std::vector<std::string>> architectures = {};
+  Added<std::vector<std::string>> architectures = {};
   friend bool operator==(const FrameworkBuild&, const FrameworkBuild&) = default;
 };
 
@@ -43,8 +43,8 @@ struct PythonEnvironment {
   std::string packages = {};
   /// A digest of the packages' recorded file hashes and origins. It tells apart installations of
   /// equal versions. Empty if unknown.
-  Hint<3, std::string> contents = {};
-  Hint<3, bool> lacks_headers = {};  ///< its interpreter has no Python.h
+  Added<std::string> contents = {};
+  Added<bool> lacks_headers = {};  ///< its interpreter has no Python.h
   friend bool operator==(const PythonEnvironment&, const PythonEnvironment&) = default;
 };
 
@@ -64,12 +64,12 @@ struct JobPython {
   std::string arch;              ///< that it is built for; "": any
   std::string libc;              ///< the oldest GNU C library that does; "": any
   std::string libc_for;          ///< the package that says so
-  Hint<3, bool> serves_uv = {};  ///< it is the environment that `uv run` uses in the job's project
+  Added<bool> serves_uv = {};    ///< it is the environment that `uv run` uses in the job's project
   /// Shell code that runs after a conda environment's own activation: pixi's activation tables.
-  Hint<3, std::string> activation = {};
-  Hint<3, std::string> os = {};  ///< that goes with `arch`; "": Linux
+  Added<std::string> activation = {};
+  Added<std::string> os = {};  ///< that goes with `arch`; "": Linux
   /// The job's tree has attempt::import_hook_directory, for the environment that is used in place.
-  Hint<4, bool> has_import_hook = {};
+  Added<bool> has_import_hook = {};
   static constexpr std::size_t max_activation_bytes = 16384;
   friend bool operator==(const JobPython&, const JobPython&) = default;
 };
@@ -92,7 +92,7 @@ struct LockedEnvironment {
   std::string key;   ///< a digest, in hex, of everything in the job that affects the build
   std::vector<std::string> options = {};  ///< for the tool: Python version, extras and the like
   std::string activation = {};            ///< as in JobPython
-  Hint<5, bool> compiles_for_gpu = {};    ///< the job has GPUs, and some package has no wheel
+  Added<bool> compiles_for_gpu = {};      ///< the job has GPUs, and some package has no wheel
   friend bool operator==(const LockedEnvironment&, const LockedEnvironment&) = default;
 };
 

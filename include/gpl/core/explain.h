@@ -4,7 +4,7 @@
 #include <string_view>
 #include <vector>
 
-#include "gpl/core/feature_level.h"
+#include "gpl/core/added.h"
 #include "gpl/core/fit.h"
 #include "gpl/core/job_status.h"
 #include "gpl/core/members.h"
@@ -53,7 +53,7 @@ struct PeerAnswer {
   std::string environment = {};        ///< name of the placement's; "" none
   std::string why;                     ///< every reason, in one line; what it gives when it fits
   /// Set if the answer is a pool's: how many more workers for the job it could have.
-  Hint<3, std::optional<std::uint32_t>> pool_workers = {};
+  Added<std::optional<std::uint32_t>> pool_workers = {};
 };
 
 inline std::string_view name_of(PeerAnswer::Fits fits) { return enumerator_name(fits); }
@@ -64,14 +64,14 @@ struct Explanation {
   std::string headline;  ///< the verdict in a sentence
   std::vector<PeerAnswer> peers;
   std::string nearest;  ///< "lab2 could run it if jax >=0.4.30 (it has 0.4.26)"; "" none
-  Hint<3, std::uint64_t> started_tasks = {};  ///< tasks of a waiting array that are assigned
-  Hint<3, JobReason> reason = {};             ///< why a submitted job waits
+  Added<std::uint64_t> started_tasks = {};  ///< tasks of a waiting array that are assigned
+  Added<JobReason> reason = {};             ///< why a submitted job waits
   /// A nested call that can never start, and that its caller should cancel to end the deadlock.
   /// Without a job: the requirement alone exceeds the caller's quota.
-  Hint<4, bool> is_deadlocked = {};
+  Added<bool> is_deadlocked = {};
   /// The job whose reservation keeps this one out, or its parent that holds the GPUs.
-  Hint<5, JobId> blocking_job = {};
-  Hint<5, Boxed<StartEstimate>> start = {};  ///< only on request
+  Added<JobId> blocking_job = {};
+  Added<Boxed<StartEstimate>> start = {};  ///< only on request
 };
 
 /// Returns the headline without its leading "VERDICT: ", for use as an error message.

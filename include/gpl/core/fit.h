@@ -56,36 +56,6 @@ enum class ReasonCode {
   same_path,
   reserved,  ///< by an AccessRule
 };
-template <>
-inline constexpr AddedEnumerator<ReasonCode> added<ReasonCode::reserved> = {5, ReasonCode::closed,
-                                                                            true};
-template <>
-inline constexpr AddedEnumerator<ReasonCode> added<ReasonCode::same_path> = {
-    5, ReasonCode::environment_missing, true};
-template <>
-inline constexpr AddedEnumerator<ReasonCode> added<ReasonCode::framework_driver> = {
-    3, ReasonCode::framework_backend, true};
-template <>
-inline constexpr AddedEnumerator<ReasonCode> added<ReasonCode::framework_architecture> = {
-    3, ReasonCode::framework_backend, true};
-template <>
-inline constexpr AddedEnumerator<ReasonCode> added<ReasonCode::gpu_integrated> = {
-    3, ReasonCode::gpu_model, true};
-template <>
-inline constexpr AddedEnumerator<ReasonCode> added<ReasonCode::time_left> = {3, ReasonCode::closed,
-                                                                             true};
-template <>
-inline constexpr AddedEnumerator<ReasonCode> added<ReasonCode::pool> = {3, ReasonCode::closed,
-                                                                        true};
-template <>
-inline constexpr AddedEnumerator<ReasonCode> added<ReasonCode::platform> = {
-    3, ReasonCode::environment_architecture, true};
-template <>
-inline constexpr AddedEnumerator<ReasonCode> added<ReasonCode::container_runtime> = {
-    3, ReasonCode::environment_missing, true};
-template <>
-inline constexpr AddedEnumerator<ReasonCode> added<ReasonCode::failing> = {4, ReasonCode::closed,
-                                                                           true};
 inline std::string_view name_of(ReasonCode code) { return enumerator_name(code); }
 
 /// What would have to be otherwise, to be read after "fits if": "jax >=0.4.30".

@@ -58,10 +58,6 @@ std::string grid_variable(std::string_view name);
 
 /// Whether the text contains `{name}` or `{name?}`, other than after `$`.
 bool has_placeholder(std::string_view text, std::string_view name);
-/// Earlier keepers would pass `{name?}` on as text.
-inline constexpr FeatureLevel optional_placeholder_level = 5;
-/// Whether the job is a grid that uses `{name?}`.
-bool has_optional_placeholder(const JobDescription& job);
 /// The limit for a command, and for the variables, with their values. It is more than execve takes.
 inline constexpr std::size_t max_filled_bytes = std::size_t{8} << 20U;
 /// An upper bound for the length that `with_values` returns.

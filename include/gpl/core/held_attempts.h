@@ -27,11 +27,11 @@ struct AttemptOrder {
   Allocation allocation;
   JobDescription description;
   std::uint32_t try_number = 1;   ///< at its task
-  Since<4, AttemptId> slot = {};  ///< as in PlacedTasks
+  Added<AttemptId> slot = {};     ///< as in PlacedTasks
   /// The attempt is refused if its command could not start here, because other workers are left.
-  Hint<5, bool> may_decline = {};
-  Hint<5, std::string> tools_path = {};  ///< the directories that Requirement::tools adds to PATH
-  Since<5, StartGate> gate = {};         ///< requires `slot`
+  Added<bool> may_decline = {};
+  Added<std::string> tools_path = {};  ///< the directories that Requirement::tools adds to PATH
+  Added<StartGate> gate = {};          ///< requires `slot`
   friend bool operator==(const AttemptOrder&, const AttemptOrder&) = default;
 };
 

@@ -29,9 +29,6 @@ struct StoredItem {
 /// retention time. Only an explicit request may delete such an item.
 bool is_irreplaceable(const StoredItem& item, const HistoryLimits& limits = {});
 
-/// From this level on, the summary of an ended job says whether it is a spawned call.
-inline constexpr FeatureLevel spawn_record_level = 5;
-
 /// A spawned call declares the file of its value as an output.
 bool is_spawned_call(const JobSpec& spec);
 /// Whether the job is known to be a call whose value goes straight to a waiting caller.

@@ -8,7 +8,7 @@
 #include <variant>
 #include <vector>
 
-#include "gpl/core/feature_level.h"
+#include "gpl/core/added.h"
 #include "gpl/core/id.h"
 #include "gpl/core/job_shape.h"
 #include "gpl/core/job_spec.h"
@@ -27,8 +27,6 @@ enum class OnLoss : std::uint8_t {
   fail = 2,     ///< the job ends
   restart = 3,  ///< like `wait`, but the task runs again once its processes are known to be gone
 };
-template <>
-inline constexpr AddedEnumerator<OnLoss> added<OnLoss::restart> = {3, OnLoss::wait};
 
 enum class After : std::uint8_t {
   ok = 0,
@@ -39,10 +37,6 @@ enum class After : std::uint8_t {
   each = 3,
   start = 4,  ///< the other job has started or ended (Slurm's after)
 };
-template <>
-inline constexpr AddedEnumerator<After> added<After::each> = {3, After::ok};
-template <>
-inline constexpr AddedEnumerator<After> added<After::start> = {4, After::any};
 
 struct Dependency {
   JobId job;
@@ -85,14 +79,14 @@ struct CheckpointWish {
   static constexpr std::uint64_t most_tasks = 1000;  ///< the state has a row for each
   std::string folder;                                ///< relative to the job's
   Duration every = seconds(300);
-  Hint<4, JobId> rerun_of = {};  ///< the job that this one repeats
+  Added<JobId> rerun_of = {};  ///< the job that this one repeats
   /// Each task starts from its newest checkpoint along the chain of `rerun_of`.
-  Since<4, bool> resumes = {};
+  Added<bool> resumes = {};
   /// Another job's files fill the directory at the start. The peer that admits the job sets it.
-  Hint<4, bool> is_given = {};
+  Added<bool> is_given = {};
   /// `folder` is a glob or ".". A checkpoint then has only the matching files that the job changed.
-  Since<5, bool> is_pattern = {};
-  Since<5, Generation> generation = {};  ///< requires `resumes`
+  Added<bool> is_pattern = {};
+  Added<Generation> generation = {};  ///< requires `resumes`
 
   friend bool operator==(const CheckpointWish&, const CheckpointWish&) = default;
 };
@@ -102,12 +96,12 @@ struct JobChange {
   std::optional<std::int32_t> priority;
   std::optional<Duration> time_limit;  ///< 0: none
   std::optional<std::string> name;
-  Since<3, std::optional<std::uint32_t>> replicas = {};    ///< only for a service
-  Since<4, std::optional<std::uint64_t>> task_limit = {};  ///< Array::limit; 0: none
+  Added<std::optional<std::uint32_t>> replicas = {};    ///< only for a service
+  Added<std::optional<std::uint64_t>> task_limit = {};  ///< Array::limit; 0: none
   // Only for a held job with GPUs, of which no task is assigned:
-  Since<4, std::optional<int>> gpus = {};
-  Since<4, std::optional<std::uint64_t>> gpu_memory_bytes = {};
-  Since<4, std::optional<bool>> is_awaited = {};  ///< see JobRecord; excludes any other change
+  Added<std::optional<int>> gpus = {};
+  Added<std::optional<std::uint64_t>> gpu_memory_bytes = {};
+  Added<std::optional<bool>> is_awaited = {};  ///< see JobRecord; excludes any other change
 
   friend bool operator==(const JobChange&, const JobChange&) = default;
 };
@@ -132,24 +126,24 @@ struct JobDescription {  // NOLINT(clang-analyzer-optin.performance.Padding): in
   bool allow_pending = false;  ///< not refused although no known peer could run it
   Boxed<CheckpointWish> checkpoint = {};
   /// The submitter's name, for listings. The peer that admits the job sets it.
-  Hint<3, std::string> submitted_by = {};
-  Since<3, std::vector<ServiceUse>> services = {};
-  Since<3, std::string> notify = {};  ///< a shell command that is queued when the job ends
-  Since<3, JobId> notifies = {};      ///< set in the job that runs that command; never by a client
+  Added<std::string> submitted_by = {};
+  Added<std::vector<ServiceUse>> services = {};
+  Added<std::string> notify = {};  ///< a shell command that is queued when the job ends
+  Added<JobId> notifies = {};      ///< set in the job that runs that command; never by a client
   /// It uses only idle capacity, ignores caps, and is requeued when a regular job needs the room.
-  Since<3, bool> preemptible = {};
+  Added<bool> preemptible = {};
   /// It may be assigned ahead although the loss of that machine would not queue it again.
-  Hint<4, bool> assigns_ahead = {};
+  Added<bool> assigns_ahead = {};
   /// The job that submitted this one, and may be waiting for it. It affects only placement.
-  Hint<4, JobId> parent = {};
+  Added<JobId> parent = {};
   /// An attempt whose GPUs are idle for this long is stopped if another job waits for them.
-  Since<4, std::optional<Duration>> gpu_idle_limit = {};
+  Added<std::optional<Duration>> gpu_idle_limit = {};
   /// Set in a job that builds the locked environment of this other job; never by a client.
-  Since<4, JobId> builds_for = {};
-  Hint<4, TaskId> parent_task = {};      ///< the task of `parent` that made this function call
-  Since<5, LineUse> line_use = {};       ///< requires `has_lines`
-  Hint<5, JobId> continues = {};         ///< the array of which this job repeats some tasks
-  Hint<5, CallerSite> caller_site = {};  ///< set by the peer that admits the job
+  Added<JobId> builds_for = {};
+  Added<TaskId> parent_task = {};      ///< the task of `parent` that made this function call
+  Added<LineUse> line_use = {};        ///< requires `has_lines`
+  Added<JobId> continues = {};         ///< the array of which this job repeats some tasks
+  Added<CallerSite> caller_site = {};  ///< set by the peer that admits the job
   friend bool operator==(const JobDescription&, const JobDescription&) = default;
 };
 

@@ -5,7 +5,6 @@
 #include <string>
 #include <string_view>
 
-#include "gpl/core/feature_level.h"
 #include "gpl/core/result.h"
 
 /// What each kind of job permits. Clients, peers and the state machine all use `kind_rules`.
@@ -89,8 +88,6 @@ class JobKind {
 struct KindRule {  // NOLINT(clang-analyzer-optin.performance.Padding): the order of the columns
   enum class Effect : std::uint8_t {
     refused,     ///< the job is invalid
-    added,       ///< the job needs `level`, in the cluster and in its keepers
-    repaired,    ///< like `added`, but logs from below `level` may contain such a job
     no_default,  ///< the command for `trait` skips the project's defaults for those options
     no_option,   ///< the job is valid, but the command for `trait` lacks those options
     ignored,     ///< the job is valid, but `trait` has no effect
@@ -99,8 +96,7 @@ struct KindRule {  // NOLINT(clang-analyzer-optin.performance.Padding): the orde
   JobTrait trait;
   JobKind others;
   std::string_view instead = {};  ///< what to use instead of a refused job or a missing option
-  FeatureLevel level = first_feature_level;
-  JobKind unless = {};  ///< exempts the jobs that have any of these
+  JobKind unless = {};            ///< exempts the jobs that have any of these
 
   constexpr bool applies_to(JobKind kind) const {
     return kind.has(trait) && kind.has_any(others) && !kind.has_any(unless);
@@ -115,7 +111,7 @@ using enum KindRule::Effect;
 /// Combinations without a row are permitted. The first row that refuses a job gives the message.
 ///
 /// Replaying the log must give the same result in every release. So never refuse what a release
-/// accepted, and to permit a combination, change its row to {added, trait, {other}, "", LEVEL}.
+/// accepted. A row can be deleted, because a peer validates a job before it proposes it.
 // clang-format off
 inline constexpr KindRule kind_rules[] = {
     {refused, service, {tty, input}, "Use 'gpl exec' to interact with a replica"},
@@ -126,7 +122,6 @@ inline constexpr KindRule kind_rules[] = {
     {no_option, service, {forward}, "Use 'gpl forward NAME'"},
     {no_option, service, {assign_ahead}, "Use 'gpl submit' for short jobs"},
 
-    {added, session, {image}, "", 5},
     {refused, session, {tty, input}, "Use 'ssh NAME.gpl' once the session runs"},
     {refused, session, {array, nodes, script, sbatch, call}, "Use 'gpl dev --from JOB.N' to open one task of a job"},
     {no_option, session, {forward}, "Use 'ssh -L', or 'gpl forward' with --remote-port"},
@@ -143,7 +138,6 @@ inline constexpr KindRule kind_rules[] = {
     {refused, call, {nodes, script, sbatch}, "Call the function from a script, and use 'gpl run'"},
     {refused, call, {forward}, "Use 'gpl forward' with --remote-port"},
     {no_option, call, {array, max_failures}, "Use 'gpl map' or the function's map()"},
-    {repaired, call, {checkpoint}, "", 5},
     {no_default, call, {checkpoint}},
     {refused, array, {actor, stream}, "Start one for each task"},
     {refused, spawn, {stream}, "Use .options(stream=False).spawn(...): streamed values stay in the caller's memory"},
@@ -160,10 +154,8 @@ inline constexpr KindRule kind_rules[] = {
     {refused, array, {tty, input}, "Use --each-line, or upload the input with --data"},
     {refused, array, {forward}, "Use 'gpl forward JOB.N' with --remote-port"},
 
-    {added, nodes, {grid, each_line, array}, "", 5},
-    {refused, nodes, {max_failures}, "Use --retries: the first node that fails ends the attempt", first_feature_level, {array}},
+    {refused, nodes, {max_failures}, "Use --retries: the first node that fails ends the attempt", {array}},
     {refused, nodes, {tty, input}, "Upload the input with --data, or use 'gpl exec' in the running job"},
-    {added, nodes, {image}, "", 5},
 
     {refused, image, {environment}, "Install the packages in the image: the job uses the image's own software"},
     {refused, preemptible, {tty, input}, "Upload the input with --data, so that a restarted job can read it again"},
@@ -196,12 +188,9 @@ constexpr std::string_view option_alternative(JobKind kind, JobKind traits) {
 
 JobKind kind_of(const JobDescription& job);
 
-/// The lowest feature level that permits this combination of traits.
-FeatureLevel required_level(JobKind kind);
-
-/// Code::invalid if the kind is refused, or was added above `level`. The message names the two
+/// Code::invalid if the kind is refused. The message names the two
 /// traits and an alternative.
-Status check_kind(JobKind kind, FeatureLevel level = newest_feature_level);
+Status check_kind(JobKind kind);
 
 /// The name of a trait in messages, such as "--image" or "a service".
 std::string format_trait(JobTrait trait);

@@ -28,7 +28,7 @@ inline Status check_layout(const JobDescription& job, std::size_t reach = 0) {
       (*job.requirement.same_path && !*job.spec.layout))
     return Error{Code::invalid,
                  "--same-path and paths with ../ need a copy of the project, which this job lacks. "
-                 "Submit it again from its directory, with gpl 0.4.0"};
+                 "Submit it again from its directory"};
   if (*job.requirement.same_path && reach > project_levels(job.spec))
     return Error{
         Code::invalid,

@@ -8,9 +8,9 @@
 #include <variant>
 #include <vector>
 
+#include "gpl/core/added.h"
 #include "gpl/core/boxed.h"
 #include "gpl/core/environment_variable.h"
-#include "gpl/core/feature_level.h"
 #include "gpl/core/id.h"
 #include "gpl/core/node_id.h"
 #include "gpl/core/result.h"
@@ -71,12 +71,11 @@ struct Gang {
   std::uint32_t ranks_per_node = 0;  ///< 0: as is usual with its launcher
   Duration start_timeout = seconds(300);
   Boxed<Launcher> own = {};  ///< its user's row
-  /// `launcher` names a row that gpl 0.1.0 lacks, and would treat as plain.
-  Since<3, bool> has_newer_launcher = {};
+  Added<bool> unused = {};
   /// The nodes also detect those launchers in the command. They must all agree on that.
-  Hint<3, bool> detects_newer_launchers = {};
+  Added<bool> detects_newer_launchers = {};
   /// `start_timeout` is the default, and starts again while a node is receiving files.
-  Hint<5, bool> extends_start_timeout = {};
+  Added<bool> extends_start_timeout = {};
   friend bool operator==(const Gang&, const Gang&) = default;
 };
 static_assert(Gang::most_of_any == node_ids_per_task);
@@ -86,8 +85,8 @@ struct Array {
   TaskRange tasks;
   std::optional<std::uint64_t> limit;
   std::vector<TaskRange> gaps = {};  ///< ascending, with a task before and behind each
-  Since<4, Boxed<Grid>> grid = {};
-  Since<5, Boxed<Gang>> gang = {};  ///< each task is such a gang; see node_id.h
+  Added<Boxed<Grid>> grid = {};
+  Added<Boxed<Gang>> gang = {};  ///< each task is such a gang; see node_id.h
   friend bool operator==(const Array&, const Array&) = default;
 };
 struct ServiceOptions {
@@ -103,20 +102,19 @@ struct ServiceOptions {
   bool updates_any_owner = false;
   static constexpr Duration default_min_ready = seconds(5);
   /// As an update, it is complete only when its replicas have been ready for this long.
-  Since<4, std::optional<Duration>> min_ready = {};
+  Added<std::optional<Duration>> min_ready = {};
   /// As an update, it is rolled back unless it is complete this long after its submission.
-  Since<4, std::optional<Duration>> update_timeout = {};
+  Added<std::optional<Duration>> update_timeout = {};
   friend bool operator==(const ServiceOptions&, const ServiceOptions&) = default;
 };
 /// One version of a named service. Its tasks are replicas, which are restarted when they end.
 struct Service {
-  static constexpr FeatureLevel added_in = 3;
   static constexpr std::uint32_t max_replicas = 256;
   static constexpr std::size_t max_name_bytes = 63;
   std::uint32_t replicas = 1;
-  Since<3, Boxed<ServiceOptions>> options = {};  ///< set in every valid service
+  Added<Boxed<ServiceOptions>> options = {};  ///< set in every valid service
   /// The highest earlier value of `replicas`. Those tasks still exist, because they have logs.
-  Since<3, std::uint32_t> peak_replicas = {};
+  Added<std::uint32_t> peak_replicas = {};
   friend bool operator==(const Service&, const Service&) = default;
 };
 using JobShape = std::variant<Single, Array, Gang, Service>;

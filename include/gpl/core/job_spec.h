@@ -8,9 +8,9 @@
 #include <string_view>
 #include <vector>
 
+#include "gpl/core/added.h"
 #include "gpl/core/boxed.h"
 #include "gpl/core/environment_variable.h"
-#include "gpl/core/feature_level.h"
 #include "gpl/core/id.h"
 #include "gpl/core/result.h"
 #include "gpl/core/time.h"
@@ -55,12 +55,12 @@ struct JobInput {
   JobId job;                                           ///< must be among JobDescription::after
   std::string path;                                    ///< relative to that job's directory
   std::string name;  ///< where it appears, relative to this job's directory
-  Since<4, std::optional<TaskRange>> tasks = {};  ///< only the files of these tasks
+  Added<std::optional<TaskRange>> tasks = {};  ///< only the files of these tasks
   /// The lowest first. Their jobs must be among JobDescription::after.
-  Since<5, std::vector<InputLayer>> layers = {};
-  Hint<5, std::vector<InputLayer>> omitted_layers = {};  ///< only compared, for a warning
-  Since<5, bool> is_whole = {};                          ///< JOB+:PATH
-  Since<5, bool> is_by_task = {};  ///< a task gets the files of the task with its number
+  Added<std::vector<InputLayer>> layers = {};
+  Added<std::vector<InputLayer>> omitted_layers = {};  ///< only compared, for a warning
+  Added<bool> is_whole = {};                           ///< JOB+:PATH
+  Added<bool> is_by_task = {};  ///< a task gets the files of the task with its number
   friend bool operator==(const JobInput&, const JobInput&) = default;
 };
 
@@ -85,7 +85,7 @@ struct BatchLabels {
 
 /// Whether a batch script may be stopped and queued again under its job number.
 enum class RequeuePolicy : std::uint8_t {
-  unsupported = 0,  ///< the client, the cluster or the keeper is older than level 4
+  unsupported = 0,  ///< only in jobs of earlier releases
   allowed = 1,
   refused = 2,  ///< --no-requeue
 };
@@ -102,18 +102,17 @@ struct BatchScript {
   std::uint32_t cpus_per_task = 1;
   std::uint32_t gpus_per_task = 0;  ///< 0: every task sees all GPUs of its node
   /// The job follows Slurm's conventions, as one from the commands of gpl-slurm(1) does.
-  Since<4, bool> is_in_place = {};
-  Since<4, std::string> input = {};  ///< --input: a file name pattern, like `output`
-  Hint<4, BatchLabels> labels = {};
-  Hint<4, RequeuePolicy> requeue = {};
-  Since<4, std::optional<Instant>> begin = {};  ///< --begin, by the leader's clock
+  Added<bool> is_in_place = {};
+  Added<std::string> input = {};  ///< --input: a file name pattern, like `output`
+  Added<BatchLabels> labels = {};
+  Added<RequeuePolicy> requeue = {};
+  Added<std::optional<Instant>> begin = {};  ///< --begin, by the leader's clock
   /// It depends on the end of its owner's earlier jobs with the same name.
-  Since<4, bool> is_singleton = {};
+  Added<bool> is_singleton = {};
   /// Identifies JobSpec::folder on the submitter's machine. A machine on which that path is another
   /// directory refuses the job. See probe/directory_identity.h.
-  Since<4, std::string> shared_directory = {};
-  /// Its variables stand for directives that the srun of gpl 0.2.0 would ignore.
-  Since<4, bool> has_newer_steps = {};
+  Added<std::string> shared_directory = {};
+  Added<bool> unused = {};
   friend bool operator==(const BatchScript&, const BatchScript&) = default;
 };
 
@@ -132,8 +131,6 @@ enum class CallFormat : std::uint8_t {
   /// Packed, and large values of its one call pass through a socket like an actor's.
   streamed = 3,
 };
-template <>
-inline constexpr AddedEnumerator<CallFormat> added<CallFormat::streamed> = {4, CallFormat::packed};
 
 /// The processes of a batch script's job that receive a signal.
 enum class SignalTarget : std::uint8_t {
@@ -186,32 +183,31 @@ struct JobSpec {  // NOLINT(clang-analyzer-optin.performance.Padding): the order
   std::optional<TerminalSize> terminal = {};
   std::vector<std::string> data = {};  ///< each --data, for who takes the files anew
   /// The worker adds these to the job's tree, so a keeper never sees them.
-  Since<3, std::vector<JobInput>> inputs = {};
+  Added<std::vector<JobInput>> inputs = {};
   /// The submitter's umask, at most 0777. Without it the job inherits the keeper's.
-  Hint<3, std::optional<std::uint32_t>> umask = {};
-  Since<3, Boxed<BatchScript>> batch = {};
+  Added<std::optional<std::uint32_t>> umask = {};
+  Added<Boxed<BatchScript>> batch = {};
   /// The command is too long for the log. It is in the job's tree, and `command` is its beginning.
-  Since<3, bool> has_long_command = {};
+  Added<bool> has_long_command = {};
   /// A task whose --each-line line is empty succeeds without running the command. This is set only
   /// if the blank lines would need more gaps than an array can have.
-  Since<3, bool> skips_empty_lines = {};
-  Since<3, std::optional<JobPort>> port = {};  ///< set for services and for --forward
-  Since<3, CallFormat> call_format = {};       ///< requires `calls`
-  Since<4, Boxed<StopOptions>> stop = {};
+  Added<bool> skips_empty_lines = {};
+  Added<std::optional<JobPort>> port = {};  ///< set for services and for --forward
+  Added<CallFormat> call_format = {};       ///< requires `calls`
+  Added<Boxed<StopOptions>> stop = {};
   /// The values of `env` and `calls`, which are then empty, encrypted to a LogKey. The peer that
   /// admits the job sets it. Clients and keepers never see it.
-  Since<4, std::string> sealed = {};
+  Added<std::string> sealed = {};
   /// A development session: it runs an sshd on its `port`, and `command` is only for listings.
-  Since<4, bool> is_session = {};
-  Since<4, Boxed<std::vector<WorkerData>>> worker_data = {};
+  Added<bool> is_session = {};
+  Added<Boxed<std::vector<WorkerData>>> worker_data = {};
   /// For each entry of PYTHONPATH in `env`, its copy in the job's directory. See gpl-protocol(7).
-  Hint<4, Boxed<std::string>> python_path = {};
-  /// Its calls use a feature that the runners of earlier keepers would ignore. Requires `calls`.
-  Since<4, bool> has_newer_calls = {};
+  Added<Boxed<std::string>> python_path = {};
+  Added<bool> is_generator = {};  ///< meaningful only with CallFormat::streamed
   /// Without one, the copy is the submitted directory alone. Requires StagingMode::copy.
-  Since<5, Boxed<JobLayout>> layout = {};
-  Hint<5, bool> omits_project_files = {};         ///< --no-project-files, for a later selection
-  Since<5, std::vector<std::string>> needs = {};  ///< names on the job's PATH, or absolute paths
+  Added<Boxed<JobLayout>> layout = {};
+  Added<bool> omits_project_files = {};        ///< --no-project-files, for a later selection
+  Added<std::vector<std::string>> needs = {};  ///< names on the job's PATH, or absolute paths
   friend bool operator==(const JobSpec&, const JobSpec&) = default;
 };
 

@@ -1,13 +1,10 @@
 #pragma once
 
-#include "gpl/core/feature_level.h"
-
 /// The status of a job as typed values. Messages are for people: no program parses them.
 /// The enumerator names appear in JSON output and must not change.
 namespace gpl {
 
 enum class JobState {
-  unknown,   ///< not reported: the sender is gpl 0.1.0
   queued,    ///< waiting to be assigned to a peer
   held,      ///< waiting for `gpl release`
   blocked,   ///< waiting for the jobs that it depends on
@@ -22,7 +19,6 @@ enum class JobReason {
   held,
   dependency,
   retry_delay,       ///< the last attempt failed, and the next one is not due yet
-  keeper_upgrade,    ///< it uses an option that the running keepers do not support
   peer_unavailable,  ///< the peers that could run it are unreachable or accept no jobs
   resources,
   lost_contact,  ///< it was assigned to a peer that is now unreachable
@@ -41,21 +37,6 @@ enum class JobReason {
   reserved,      ///< an access rule keeps it from a machine on which it would fit
   drain,         ///< it runs on a machine or card that is draining, or is due for maintenance
 };
-template <>
-inline constexpr AddedEnumerator<JobReason> added<JobReason::reserved> = {5, JobReason::resources,
-                                                                          true};
-template <>
-inline constexpr AddedEnumerator<JobReason> added<JobReason::drain> = {5, JobReason::none, true};
-template <>
-inline constexpr AddedEnumerator<JobReason> added<JobReason::gpu_idle> = {4, JobReason::none, true};
-template <>
-inline constexpr AddedEnumerator<JobReason> added<JobReason::environment> = {
-    4, JobReason::resources, true};
-template <>
-inline constexpr AddedEnumerator<JobReason> added<JobReason::begin_time> = {4, JobReason::none,
-                                                                            true};
-template <>
-inline constexpr AddedEnumerator<JobReason> added<JobReason::requeued> = {4, JobReason::none, true};
 
 enum class CheckpointState {
   disabled,  ///< the job has no --checkpoint
@@ -64,7 +45,7 @@ enum class CheckpointState {
 };
 
 struct JobStatus {
-  JobState state = JobState::unknown;
+  JobState state = JobState::queued;
   JobReason reason = JobReason::none;
   CheckpointState checkpoint = CheckpointState::disabled;
   friend bool operator==(const JobStatus&, const JobStatus&) = default;

@@ -7,9 +7,9 @@
 #include <string_view>
 #include <vector>
 
+#include "gpl/core/added.h"
 #include "gpl/core/device.h"
 #include "gpl/core/environment.h"
-#include "gpl/core/feature_level.h"
 #include "gpl/core/id.h"
 #include "gpl/core/requirement.h"
 #include "gpl/core/time.h"
@@ -66,9 +66,9 @@ struct PeerView {
   std::optional<Instant> reported_at;        ///< nothing: it has not reported yet
   std::optional<Instant> unreachable_since;  ///< nothing: it answers
   std::vector<ContentId> data = {};
-  Hint<4, bool> awaits_gpus = {};  ///< as in PeerOffer
-  Hint<5, AccessRules> rules = {};
-  Hint<5, std::vector<DrainDeadline>> deadlines = {};
+  Added<bool> awaits_gpus = {};  ///< as in PeerOffer
+  Added<AccessRules> rules = {};
+  Added<std::vector<DrainDeadline>> deadlines = {};
 };
 
 /// Whether `--on` with this word means the peer: by its name, which several may have, or its id.
@@ -85,10 +85,10 @@ inline PeerView with_all_holds(PeerView view) {
   return view;
 }
 
-/// A keeper of another release than its peer. It is replaced once its running jobs have ended.
+/// A keeper of another release than its peer. It exits once its running jobs have ended.
 struct RetiringKeeper {
   std::string version;
-  FeatureLevel feature_level = first_feature_level;  ///< the highest that it shares with the peer
+  std::uint32_t unused = 1;
   friend bool operator==(const RetiringKeeper&, const RetiringKeeper&) = default;
 };
 
@@ -130,21 +130,21 @@ struct PeerOffer {
   std::vector<PythonEnvironment> environments;
   std::vector<ProbeProblem> problems;
   std::vector<Label> labels;
-  FeatureLevel feature_level = first_feature_level;  ///< the highest that the cluster may move to
+  std::uint32_t unused = 1;
   std::string closed;  ///< why it takes no new work: "draining", "available from 20:00 to 08:00";
                        ///< "": it does
   std::vector<ContentId> data = {};   ///< the data sets that it has, those used last
   Boxed<LoadHold> others = {};        ///< what of `host` the workers of other users have taken
-  Hint<3, std::string> version = {};  ///< of its gpl
-  Hint<3, std::optional<RetiringKeeper>> retiring_keeper = {};
-  Hint<3, Boxed<EphemeralOffer>> ephemeral = {};
+  Added<std::string> version = {};    ///< of its gpl
+  Added<std::optional<RetiringKeeper>> retiring_keeper = {};
+  Added<Boxed<EphemeralOffer>> ephemeral = {};
   /// Its cards are not known yet, so GPU jobs wait for them: the first probe is still running, or
   /// the driver has not yet listed cards that were offered by name.
-  Hint<4, bool> awaits_gpus = {};
-  Hint<4, bool> is_leaving = {};  ///< other peers should take over its data
-  Hint<4, PeerLinks> links = {};
-  Hint<5, std::vector<PathCheck>> path_checks = {};
-  Hint<5, std::vector<DrainDeadline>> deadlines = {};
+  Added<bool> awaits_gpus = {};
+  Added<bool> is_leaving = {};  ///< other peers should take over its data
+  Added<PeerLinks> links = {};
+  Added<std::vector<PathCheck>> path_checks = {};
+  Added<std::vector<DrainDeadline>> deadlines = {};
   friend bool operator==(const PeerOffer&, const PeerOffer&) = default;
 };
 

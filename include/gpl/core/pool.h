@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "gpl/core/boxed.h"
-#include "gpl/core/feature_level.h"
 #include "gpl/core/id.h"
 #include "gpl/core/peer_view.h"
 #include "gpl/core/result.h"
@@ -153,7 +152,6 @@ using PoolChange =
 namespace command {
 
 struct ChangePool {
-  static constexpr FeatureLevel added_in = 3;
   std::uint64_t pool = 0;
   PoolChange change;
   Instant at;

@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "gpl/core/feature_level.h"
+#include "gpl/core/added.h"
 #include "gpl/core/result.h"
 #include "gpl/core/time.h"
 
@@ -38,7 +38,7 @@ struct JobLimits {
 struct Quota {
   std::uint64_t share = 1;
   ResourceAmounts caps = {no_cap, no_cap, no_cap};
-  Hint<5, JobLimits> job = {};
+  Added<JobLimits> job = {};
   friend bool operator==(const Quota&, const Quota&) = default;
 };
 
@@ -51,9 +51,9 @@ struct QuotaSettings {
   std::optional<std::uint64_t> cpus = {};
   std::optional<std::uint64_t> memory_bytes = {};
   // As in JobLimits.
-  Since<5, std::optional<std::uint64_t>> default_time_ms = {};
-  Since<5, std::optional<std::uint64_t>> max_time_ms = {};
-  Since<5, std::optional<std::uint64_t>> default_memory_bytes = {};
+  Added<std::optional<std::uint64_t>> default_time_ms = {};
+  Added<std::optional<std::uint64_t>> max_time_ms = {};
+  Added<std::optional<std::uint64_t>> default_memory_bytes = {};
   friend bool operator==(const QuotaSettings&, const QuotaSettings&) = default;
 };
 

@@ -62,12 +62,6 @@ struct DataSet {
   std::uint64_t size_bytes = 0;  ///< of a folder: without the data in it
   friend bool operator==(const DataSet&, const DataSet&) = default;
 };
-template <>
-inline constexpr AddedEnumerator<DataSet::Kind> added<DataSet::Kind::task_files> = {
-    5, DataSet::Kind::data};
-template <>
-inline constexpr AddedEnumerator<DataSet::Kind> added<DataSet::Kind::tools> = {5,
-                                                                               DataSet::Kind::data};
 inline bool is_environment(const DataSet& set) {
   return set.kind == DataSet::Kind::python || set.kind == DataSet::Kind::tools;
 }
@@ -86,7 +80,7 @@ struct AvoidedPlace {
 struct Avoidance {
   bool busy_gpus = false;  ///< cards that are busy and whose worker leaves the choice to gpl
   std::vector<AvoidedPlace> places = {};
-  Hint<5, std::optional<Claimant>> claimant = {};  ///< without one, access rules are ignored
+  Added<std::optional<Claimant>> claimant = {};  ///< without one, access rules are ignored
   friend bool operator==(const Avoidance&, const Avoidance&) = default;
 };
 
@@ -127,22 +121,21 @@ struct Requirement {
   std::vector<DataSet> data = {};  ///< peers that have more of it come first
   /// The job gets only cards that its framework builds support. Set for jobs with GPUs, unless they
   /// have --no-build-check.
-  Hint<3, bool> checks_builds = {};
-  Since<3, Boxed<Platform>> platform = {};  ///< of --platform
-  Hint<3, Boxed<Platform>> built_for = {};  ///< of the job's uploaded program or image
-  Since<3, Boxed<ContainerImage>> image = {};
-  Since<4, std::vector<std::string>> exclude = {};  ///< names or IDs of peers
+  Added<bool> checks_builds = {};
+  Added<Boxed<Platform>> platform = {};   ///< of --platform
+  Added<Boxed<Platform>> built_for = {};  ///< of the job's uploaded program or image
+  Added<Boxed<ContainerImage>> image = {};
+  Added<std::vector<std::string>> exclude = {};  ///< names or IDs of peers
   /// Set only in the scheduler's own copy. A submitted requirement that has it is invalid.
-  Hint<4, Boxed<Avoidance>> avoid = {};
-  Since<4, Boxed<LockedEnvironment>> locked = {};
-  /// A hint, because gpl 0.2.0 runs a script with --exclude. The client warns if it is left out.
-  Hint<4, Boxed<HostSelection>> hosts = {};
-  Since<4, bool> is_exclusive = {};  ///< it takes all CPUs of a machine that has at least `cpus`
-  Since<5, bool> same_path = {};     ///< its copy is mounted at the project's own path
+  Added<Boxed<Avoidance>> avoid = {};
+  Added<Boxed<LockedEnvironment>> locked = {};
+  Added<Boxed<HostSelection>> hosts = {};
+  Added<bool> is_exclusive = {};  ///< it takes all CPUs of a machine that has at least `cpus`
+  Added<bool> same_path = {};     ///< its copy is mounted at the project's own path
   /// The GPU code in the uploaded program. The client sets it only if some machine suits it.
-  Hint<5, Boxed<FrameworkBuild>> gpu_code = {};
-  Since<5, Boxed<ToolEnvironment>> tools = {};
-  Since<5, Boxed<SubmittingShell>> shell = {};
+  Added<Boxed<FrameworkBuild>> gpu_code = {};
+  Added<Boxed<ToolEnvironment>> tools = {};
+  Added<Boxed<SubmittingShell>> shell = {};
 
   const Platform* needed_platform() const { return *platform ? platform->get() : built_for->get(); }
   bool wants_environment() const { return !frameworks.empty() || !environment.empty(); }

@@ -9,7 +9,7 @@
 #include <variant>
 #include <vector>
 
-#include "gpl/core/feature_level.h"
+#include "gpl/core/added.h"
 #include "gpl/core/id.h"
 #include "gpl/core/result.h"
 #include "gpl/core/time.h"
@@ -38,7 +38,7 @@ struct MemberRecord {
   std::optional<Instant> revoked_at = {};
   /// For an administrator's machine: that person's key on it. The two are revoked together.
   PublicKey device = {};
-  Hint<3, bool> is_ephemeral = {};  ///< a worker whose membership ends when it leaves
+  Added<bool> is_ephemeral = {};  ///< a worker whose membership ends when it leaves
 
   bool is_machine() const { return peer != PeerId{}; }
   bool is_current(Instant now) const { return !revoked_at && (!expires_at || now < *expires_at); }
@@ -96,7 +96,7 @@ struct Roster {
   std::optional<Instant> key_retired_at;
   /// The next assignment at the first change. Gangs from there on do not use the shared key.
   AttemptId first_attempt;
-  Hint<4, std::vector<LogKey>> log_keys = {};  ///< oldest first
+  Added<std::vector<LogKey>> log_keys = {};  ///< oldest first
 
   bool is_in_use() const { return version.changes > 0; }
   /// Both also find former members. They return null if there is no record.
@@ -136,7 +136,7 @@ struct AuditEvent {
   std::string by;
   std::string action;  ///< the name of the command: "invite", "drain"
   std::string subject;
-  Hint<5, JobId> job = {};  ///< set if the event also goes into that job's JobOversight
+  Added<JobId> job = {};  ///< set if the event also goes into that job's JobOversight
   friend bool operator==(const AuditEvent&, const AuditEvent&) = default;
 };
 
@@ -156,7 +156,7 @@ struct Redeem {
   PublicKey key;
   std::string host;
   PeerId peer;
-  Hint<3, bool> is_ephemeral = {};
+  Added<bool> is_ephemeral = {};
   friend bool operator==(const Redeem&, const Redeem&) = default;
 };
 /// Adds machines or devices with the role admin.
@@ -177,7 +177,6 @@ struct Revoke {
 /// Appends `next`, and replaces the copies of the keys in `earlier`. Has no effect unless `was` is
 /// the newest key, or "" for the first. It is not recorded in the audit trail.
 struct AddLogKey {
-  static constexpr FeatureLevel added_in = 4;
   PublicKey was;
   LogKey next;
   std::vector<LogKey> earlier;
@@ -194,7 +193,6 @@ namespace command {
 
 /// A request that is already in the recent audit trail changes nothing.
 struct ChangeRoster {
-  static constexpr FeatureLevel added_in = 3;
   RequestId request;
   std::string by;
   /// The key of the requesting device or machine. The peer that checked it may have been behind.
@@ -205,7 +203,6 @@ struct ChangeRoster {
 };
 
 struct RecordAction {
-  static constexpr FeatureLevel added_in = 3;
   AuditEvent event;
   Instant at;
   friend bool operator==(const RecordAction&, const RecordAction&) = default;

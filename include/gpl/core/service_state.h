@@ -21,10 +21,10 @@ struct ReplicaState {
   Duration start_delay;  ///< the back-off after a failure, during which it keeps its resources
   /// It belongs to an update, and has been ready, but not yet for --min-ready. If it ends now, the
   /// update fails.
-  Hint<4, bool> is_on_trial = {};
+  Added<bool> is_on_trial = {};
   /// It is being moved, and serves until its replacement is ready. The same task is queued or
   /// assigned a second time, so the job's counts exceed its tasks by one for each such replica.
-  Hint<4, bool> is_outgoing = {};
+  Added<bool> is_outgoing = {};
   friend bool operator==(const ReplicaState&, const ReplicaState&) = default;
 };
 
@@ -56,7 +56,7 @@ struct ServiceState {
   std::uint64_t restarts = 0;
   std::optional<ReplicaFailure> last_failure;
   std::vector<ReplicaReservation> reservations;  ///< at most one for each replica
-  Hint<3, std::string> person = {};              ///< whose account is charged
+  Added<std::string> person = {};                ///< whose account is charged
   friend bool operator==(const ServiceState&, const ServiceState&) = default;
 };
 

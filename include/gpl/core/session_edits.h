@@ -5,8 +5,6 @@
 /// The *edits* of a development session are the small files that were created or changed in it.
 namespace gpl {
 
-inline constexpr FeatureLevel session_edits_level = 5;
-
 /// An abridged description lacks `is_session`, but keeps the port and the command that gpl has set.
 /// The result must not change when the job ends, or its checkpoint would invalidate a snapshot.
 inline bool is_dev_session(const JobSpec& spec) {
@@ -17,8 +15,7 @@ inline bool is_dev_session(const JobSpec& spec) {
 /// Whether the job's checkpoints hold its edits, as saved output files.
 inline bool saves_edits(const JobRecord& job) {
   const JobSpec& spec = job.description->spec;
-  return is_dev_session(spec) && spec.staging != StagingMode::none &&
-         job.feature_level() >= session_edits_level;
+  return is_dev_session(spec) && spec.staging != StagingMode::none && !job.rules->saves_no_edits;
 }
 
 /// Whether the job may have checkpoints. That does not imply a checkpoint directory.

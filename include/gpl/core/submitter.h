@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <string>
 
-#include "gpl/core/feature_level.h"
+#include "gpl/core/added.h"
 #include "gpl/core/id.h"
 
 namespace gpl {
@@ -14,13 +14,13 @@ struct Submitter {
   PeerId peer;
   std::uint32_t uid = 0;
   /// The member whom the admitting peer authenticated; "" for the shared key and local accounts.
-  Hint<3, std::string> person = {};
+  Added<std::string> person = {};
   /// The name of `uid`, if `peer` is a system worker that shares its accounts and vouches for it.
-  Hint<4, std::string> account = {};
+  Added<std::string> account = {};
   /// The ID of the client key that the caller has proved on a connection through ssh.
-  Hint<5, std::string> device = {};
+  Added<std::string> device = {};
   /// With `device`: the name of its earlier jobs for fair share, if this login has another.
-  Hint<5, std::string> counted_as = {};
+  Added<std::string> counted_as = {};
   friend auto operator<=>(const Submitter&, const Submitter&) = default;
 };
 

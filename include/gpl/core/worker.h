@@ -26,8 +26,6 @@ namespace gpl {
 struct Renew {
   std::uint64_t asker = 0;  ///< drawn as it began: an earlier one's clock may have been another
   Moment asked_at;          ///< by its clock
-  /// As in its offer. The offer in the log may predate a downgrade, but this value is current.
-  Hint<3, FeatureLevel> feature_level = {};
   friend bool operator==(const Renew&, const Renew&) = default;
 };
 /// All that any leader had put into the log when it was known to lead is up to this index. So who
@@ -242,7 +240,6 @@ class Worker {
   bool awaits_saving(const Fence& fence, Known& known, bool has_checkpoint);
   void free_resources(const WorkerView& view, const std::vector<AttemptId>& assignments);
   bool is_only_saving(const PlacedTasks& placed, bool must_succeed) const;
-  const PeerOffer& offer_for_log(const ClusterState& state);
   void report_self(const WorkerView& view);
   void report_ends(const WorkerView& view, const PlacedTasks& placed, std::vector<TasksEnd> ends,
                    std::optional<Instant> began_at);
@@ -256,8 +253,6 @@ class Worker {
   std::map<PlacingName, TaskId> marks_;  ///< from which on no earlier life has begun a task
   std::optional<PeerOffer> offer_;
   std::optional<HandBack> hand_back_;
-  PeerOffer logged_offer_;         ///< `offer_`, reduced to `logged_level_`
-  FeatureLevel logged_level_ = 0;  ///< 0: `logged_offer_` is out of date
   int unanswered_ = 0;             ///< asked since the last answer
   bool listed_ = false;            ///< all that the keeper has is known
   bool leaving_ = false;

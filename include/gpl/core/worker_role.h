@@ -15,10 +15,6 @@ bool runs_job(const ClusterState& state, PeerId peer,
 /// Whether the tree is an input or a checkpoint of the job.
 bool uses_tree(const JobRecord& job, const ContentId& tree);
 
-/// From this level on, only a trusted peer can add a tree to a job's checkpoints. Otherwise a
-/// worker could name the hash of another job's tree, and then fetch it.
-inline constexpr FeatureLevel checkpoint_proof_level = 4;
-
 /// Whether a job on the peer names this service with --service.
 bool uses_service(const ClusterState& state, PeerId peer, JobId service);
 

@@ -23,8 +23,6 @@ class TaskInputSender {
 
   /// Lets `bytes` more be sent. Stops the loop if the input cannot be read.
   void grant(posix::Loop& loop, std::uint64_t bytes);
-  /// False until the first grant. A node of gpl 0.2.0 sends none.
-  bool has_started() const { return has_started_; }
   const Status& status() const { return status_; }
 
  private:

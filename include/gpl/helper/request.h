@@ -16,8 +16,6 @@ namespace gpl::helper {
 
 /// systemd listens here, and starts a helper for each connection.
 inline constexpr const char* socket_path = "/run/gpl-helper.sock";
-/// The same service under the unit of gpl 0.2.0. See `fork_listener`.
-inline constexpr const char* fallback_socket_path = "/run/gpl/helper.sock";
 
 inline constexpr std::size_t max_request_bytes = std::size_t{16} * 1024;
 

@@ -16,8 +16,4 @@ using ServeAsJob = void (*)(Role role, posix::Fd socket);
 /// The process must be root's and single-threaded.
 Status serve_connection(posix::Fd connection, ServeAsJob serve);
 
-/// For a worker that holds the capabilities of the unit of gpl 0.2.0: forks a root process that
-/// does the work of gpl-helper.socket. That process exits after a minute without connections.
-Status fork_listener();
-
 }  // namespace gpl::helper

@@ -46,6 +46,10 @@ Result<std::optional<Identity>> read_identity(const std::string& state);
 Result<Identity> make_identity(const std::string& state, std::optional<std::uint64_t> cluster,
                                std::optional<PeerId> enrolled_id = {});
 Result<PeerId> draw_peer_id();
+/// Makes earlier releases refuse this state directory. Their keeper would report the attempts of
+/// a later one as lost. Requires the peer's lock.
+void lock_out_earlier_releases(const std::string& state);
+
 /// STATE/peer/inode names its own inode, which a copy of the folder has not: then Code::busy, with
 /// the ways out. Where there is no such file, or `is_new`, it is made. One that says "any" stays.
 /// Removing the file confirms a restore, whose time is then recorded in STATE/peer/restored.

@@ -17,12 +17,10 @@ namespace gpl::posix {
 bool isolates_jobs();
 void start_isolating_jobs();
 
-/// Returns true if that process holds the capabilities that the unit of gpl 0.2.0 grants.
+/// Returns true if that process holds the capabilities to change its IDs and to mount.
 bool has_privileges(pid_t process);
 /// Gives up all capabilities permanently. Call it before the first thread starts.
 void drop_privileges();
-/// Turns those capabilities into root's IDs.
-bool become_root();
 
 std::vector<gid_t> supplementary_groups();
 /// Returns the IDs and groups of the process that connected this Unix socket.

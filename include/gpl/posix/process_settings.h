@@ -5,12 +5,11 @@
 #include <optional>
 #include <string>
 
-/// The settings of a running worker, for the process that restarts it.
+/// The settings of a running worker, for the processes that restart it or start its jobs.
 namespace gpl::posix {
 
 /// Returns nothing if the back end cannot read signal masks.
 std::optional<bool> blocks_signal(pid_t pid, int number);
-bool belongs_to_caller(pid_t pid);
 /// The lines of cgroups(7) for the process, or "" on a system without cgroups.
 std::string control_groups_of(pid_t pid);
 /// Changes to the process's working directory. Returns false with errno set.

@@ -8,9 +8,15 @@
 /// Starts and ends the peer of the private queue. See docs/internals/private-queue.md.
 namespace gpl::startup {
 
+enum class QueueStart {
+  resume,   ///< only if the queue exists
+  create,   ///< also if it does not
+  replace,  ///< stop a running peer first
+};
+
 /// Runs `gpl __service queue`, and returns its exit code. It starts the peer in the background
 /// unless that is running, and then prints "started".
-int start_private_peer(bool may_create);
+int start_private_peer(QueueStart start);
 
 /// Held by whoever starts, converts, moves or deletes the queue. Waits up to 30 seconds.
 Result<posix::Fd> lock_private_queue(const std::string& state_directory);

@@ -9,8 +9,8 @@ namespace gpl::startup {
 int start_worker(const cli::ParsedOptions& options, bool lends);
 /// Runs `gpl worker --ephemeral`, and returns its exit code.
 int start_ephemeral(const cli::ParsedOptions& options);
-/// Fails if a worker could not start again with these options. Returns whether it would detach.
-Result<bool> check_restart(const cli::ParsedOptions& options, bool lends);
+/// Fails if a worker could not start again with these options.
+Status check_restart(const cli::ParsedOptions& options, bool lends);
 
 /// In an ssh session, appends ~/.local/bin to PATH. Usually only a login shell adds it.
 void complete_ssh_path();

@@ -44,7 +44,6 @@ class FetchScheduler {
  public:
   using Task = std::function<void()>;
   using Response = std::function<void(Result<wire::ChunksAre>)>;
-  /// gpl 0.2.0 serves no more bundles of output files at a time to one connection.
   static constexpr std::size_t max_window = 12;
 
   struct Dependencies {

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "gpl/core/access_rule.h"
-#include "gpl/core/feature_level.h"
+#include "gpl/core/added.h"
 #include "gpl/core/time.h"
 
 /// Administering peers and the cluster.
@@ -17,20 +17,20 @@ namespace gpl::wire {
 struct DrainPeer {
   std::string peer;
   bool wait = true;
-  Since<4, std::string> device = {};                ///< only this card, such as "cuda:1"
-  Since<5, std::optional<Duration>> deadline = {};  ///< from now; see gpl/core/eviction.h
-  Hint<5, bool> lists_jobs = {};  ///< a JobList with the remaining jobs precedes the last response
-  Hint<5, std::string> by = {};   ///< only from a peer that passes the request on
+  Added<std::string> device = {};                ///< only this card, such as "cuda:1"
+  Added<std::optional<Duration>> deadline = {};  ///< from now; see gpl/core/eviction.h
+  Added<bool> lists_jobs = {};  ///< a JobList with the remaining jobs precedes the last response
+  Added<std::string> by = {};   ///< only from a peer that passes the request on
 };
 struct ResumePeer {
   std::string peer;
-  Since<4, std::string> device = {};
+  Added<std::string> device = {};
 };
 /// The peer that is asked leaves the cluster for good, and its process ends after Done. Refused
 /// while it has jobs, unless these are to be ended.
 struct LeaveCluster {
   bool end_jobs = false;
-  Since<4, bool> force = {};  ///< even if an unfinished job loses data
+  Added<bool> force = {};  ///< even if an unfinished job loses data
 };
 /// A peer that is unreachable is given up, and every attempt there is lost. Answered with
 /// Done.
@@ -43,7 +43,6 @@ struct RecoverCluster {};
 
 /// Only for administrators. See command::SetHistoryLimits. Answered with Done or Refused.
 struct SetHistoryLimits {
-  static constexpr FeatureLevel added_in = 4;
   std::optional<Duration> age;
   std::optional<std::uint64_t> jobs;
 };
@@ -51,7 +50,6 @@ struct SetHistoryLimits {
 /// Only for administrators. See command::ChangeRules. The peer sets the rule's author, and its
 /// start if that has passed. Answered with Done or Refused.
 struct ChangeRules {
-  static constexpr FeatureLevel added_in = 5;
   std::string peer;  ///< its name, or its id in hex
   std::vector<std::uint32_t> removed;
   std::optional<AccessRule> added;
@@ -59,7 +57,6 @@ struct ChangeRules {
 
 /// Precedes the last response to LeaveCluster.
 struct HandingOver {
-  static constexpr FeatureLevel added_in = 4;
   std::uint64_t items = 0;        ///< that other peers still have to copy
   std::vector<std::string> lost;  ///< what they could not copy, and is deleted next
 };

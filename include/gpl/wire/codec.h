@@ -6,7 +6,6 @@
 
 #include "gpl/core/cluster_state.h"
 #include "gpl/core/command.h"
-#include "gpl/core/feature_level.h"
 #include "gpl/core/held_attempts.h"
 #include "gpl/core/result.h"
 #include "gpl/core/shared_bytes.h"
@@ -18,10 +17,8 @@
 /// the model's structs are: see writer.h and reader.h for the forms.
 ///
 /// A value has one encoding, and `decode` accepts no other. It refuses unknown fields, alternatives
-/// and enumerators, because state machines that skipped them would diverge. Types grow by feature
-/// level instead (core/feature_level.h): an added field is omitted while it has its default value,
-/// so the bytes of earlier releases stay valid, and a sender leaves out what its reader cannot
-/// know.
+/// and enumerators, because state machines that skipped them would diverge. A stored type grows at
+/// its end instead (core/added.h), so the bytes of earlier releases stay valid.
 namespace gpl::wire {
 
 /// The first byte of whatever `encode` makes.
@@ -36,17 +33,9 @@ inline constexpr char format = 1;
 template <class T>
 std::string encode(const T& value);
 
-/// Encodes a request for a reader at the given level, without the hints above that level. Fails
-/// with Code::unsupported if the request uses an option that the reader does not support. T is
-/// ClientMessage, PeerToKeeper, LinkMessage or GangPlan. For ClientMessage here and PeerMessage
-/// below, Bytes may be ByteChain, which shares the bulk data of the message.
-template <class Bytes = std::string, class T>
-Result<Bytes> encode_request(const T& value, FeatureLevel reader);
-
-/// Encodes a reply for a reader at the given level, reduced as by levels::reduce. Fails with
-/// Code::unsupported if the reply has no form at that level. T is PeerMessage or KeeperToPeer.
-template <class Bytes = std::string, class T>
-Result<Bytes> encode_reply(const T& value, FeatureLevel reader);
+/// Like `encode`, but shares the message's bulk data. T is ClientMessage or PeerMessage.
+template <class T>
+ByteChain encode_chain(const T& value);
 
 /// Safe with bytes from anyone: takes about linear time, at most 320 bytes of memory for each byte,
 /// and recurses no deeper than T's types are nested. Code::invalid, or Code::unsupported for

@@ -24,8 +24,8 @@ struct GangPlan {
   std::uint32_t cpus = 1;
   bool needs_jax = false;
   bool is_restarted = false;
-  Hint<4, std::optional<Duration>> grace = {};  ///< of the ranks, if the job has its own
-  Since<5, std::optional<TaskId>> task = {};    ///< of a gang array
+  Added<std::optional<Duration>> grace = {};  ///< of the ranks, if the job has its own
+  Added<std::optional<TaskId>> task = {};     ///< of a gang array
 };
 /// A node creates this file in its TMPDIR if it kills processes at the end of their grace period.
 inline constexpr const char* ranks_killed_marker = "/.gpl-killed";
@@ -36,7 +36,7 @@ struct NodeSite {
   std::string interface;
   std::string subnet;
   /// Set only with BatchScript::is_in_place, by a node that can resolve the names of all nodes.
-  Since<4, std::string> host_name = {};
+  Added<std::string> host_name = {};
 };
 
 namespace in_gang {

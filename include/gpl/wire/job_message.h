@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "gpl/core/added.h"
 #include "gpl/core/attempt.h"
-#include "gpl/core/feature_level.h"
 #include "gpl/core/id.h"
 #include "gpl/core/job.h"
 #include "gpl/wire/keeper_message.h"
@@ -22,8 +22,8 @@ struct SubmitJob {
   std::vector<Secret> secrets;
   bool attached = false;
   bool again = false;  ///< it was asked before: what became of it is told, not what would now
-  Hint<4, std::string> packages = {};  ///< PackageRecord::list of its Python environment
-  Hint<5, bool> is_in_burst = {};      ///< it was sent with other calls, and may wait for them
+  Added<std::string> packages = {};  ///< PackageRecord::list of its Python environment
+  Added<bool> is_in_burst = {};      ///< it was sent with other calls, and may wait for them
 };
 
 /// Answered with Done (it is so, or was already), or Refused.
@@ -33,7 +33,7 @@ struct CancelJob {
 };
 struct HoldJob {
   JobId job;
-  Since<5, bool> locks = {};  ///< as in command::Hold
+  Added<bool> locks = {};  ///< as in command::Hold
 };
 struct ReleaseJob {
   JobId job;
@@ -45,18 +45,18 @@ struct RerunJob {
   bool again = false;                 ///< as in SubmitJob
   std::vector<TaskRange> tasks = {};  ///< of an array: only these, by the same numbers; none: all
   /// Its dependencies on the jobs that are rerun together with it.
-  Hint<3, std::vector<Dependency>> after = {};
-  Hint<4, JobId> parent = {};   ///< as in JobDescription
-  Since<4, bool> resumes = {};  ///< as in CheckpointWish
+  Added<std::vector<Dependency>> after = {};
+  Added<JobId> parent = {};  ///< as in JobDescription
+  Added<bool> resumes = {};  ///< as in CheckpointWish
   /// Replaces the job's description, and must have no other trees. `tasks`, `after`, `parent` and
   /// `resumes` are then ignored.
-  Since<4, Boxed<JobDescription>> description = {};
-  Since<4, std::vector<Secret>> secrets = {};  ///< of `description`
+  Added<Boxed<JobDescription>> description = {};
+  Added<std::vector<Secret>> secrets = {};  ///< of `description`
   /// If set, `description` may also name trees that the client has uploaded. Its `tree` has only
   /// new files, to which the peer adds those of the original tree that are not under these paths.
-  Since<4, Boxed<std::vector<std::string>>> replaced_paths = {};
-  Hint<4, std::string> packages = {};  ///< as in SubmitJob
-  Since<5, Boxed<SubmittingShell>> shell =
+  Added<Boxed<std::vector<std::string>>> replaced_paths = {};
+  Added<std::string> packages = {};  ///< as in SubmitJob
+  Added<Boxed<SubmittingShell>> shell =
       {};  ///< as in Requirement; it also applies with `description`
 };
 /// To the process group of a task that runs.
@@ -64,7 +64,7 @@ struct SignalTask {
   JobId job;
   TaskId task;
   std::int32_t signal = 0;
-  Since<4, SignalTarget> target = {};
+  Added<SignalTarget> target = {};
 };
 /// For peers: be a second holder of a job that is being submitted, of its secrets and its tree.
 /// What is missing of that is fetched from `home`. Answered with Done once it is all there, on
@@ -78,14 +78,14 @@ struct KeepCopy {
 /// For peers: of a job that is to run on the asker. Answered with SecretsAre, or Refused.
 struct AskSecrets {
   RequestId request;
-  Since<4, bool> unseals = {};  ///< the response has one value instead: JobSpec::sealed, decrypted
+  Added<bool> unseals = {};  ///< the response has one value instead: JobSpec::sealed, decrypted
 };
 
 /// Answered with Done, or Refused.
 struct ModifyJob {
   JobId job;
   JobChange change;
-  Since<5, bool> locks = {};  ///< as in command::Modify
+  Added<bool> locks = {};  ///< as in command::Modify
 };
 
 /// A submit is not wanted any more. Answered with Done once it has made no job, or a cancelled one.
@@ -101,14 +101,13 @@ struct ForgetJob {
 
 /// See command::Requeue. Answered with Done or Refused.
 struct RequeueJob {
-  static constexpr FeatureLevel added_in = 4;
   JobId job;
   std::optional<TaskRange> tasks = {};
   bool holds = false;
 };
 struct Submitted {
   JobId job;
-  Hint<5, std::string> note = {};  ///< names the defaults that the job got from its quota
+  Added<std::string> note = {};  ///< names the defaults that the job got from its quota
 };
 struct SecretsAre {
   std::vector<Secret> secrets;

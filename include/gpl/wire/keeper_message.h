@@ -14,7 +14,9 @@
 #include "gpl/wire/service_message.h"
 
 /// What a peer and its keeper say to each other over the keeper's Unix socket, one message a frame.
-/// The keeper outlives the peer, and may be of an older gpl: both begin with a hello.
+/// The keeper outlives the peer, and may be of another version: both begin with a hello. Start,
+/// Staged, OfferChanged and Recover go only to a keeper of the same version. All others are
+/// frozen: tests/attempt/frozen_messages_test.cc pins their bytes.
 namespace gpl::wire {
 
 /// How a command beside a task's own reads what its asker sends.
@@ -24,19 +26,21 @@ struct ExecReading {
   friend bool operator==(const ExecReading&, const ExecReading&) = default;
 };
 
+/// The protocol of the frozen messages.
+inline constexpr std::uint32_t keeper_protocol = 12;
+
 /// The first message of either side.
 struct KeeperHello {
   static constexpr std::size_t may_grow_beyond = 4;
-  std::uint32_t oldest_protocol = 1;
-  std::uint32_t newest_protocol = 1;
-  std::string version;   ///< of gpl, for people
-  std::string instance;  ///< of the keeper: boot id, pid namespace, a number; "" of a peer
+  std::uint32_t oldest_protocol = keeper_protocol;
+  std::uint32_t newest_protocol = keeper_protocol;
+  std::string version = {};   ///< of gpl
+  std::string instance = {};  ///< of the keeper: boot id, pid namespace, a number; "" of a peer
+  bool is_compatible() const {
+    return oldest_protocol <= keeper_protocol && keeper_protocol <= newest_protocol;
+  }
   friend bool operator==(const KeeperHello&, const KeeperHello&) = default;
 };
-/// Keeper protocol 8 is feature level 1, and each later level adds one.
-inline constexpr std::uint32_t oldest_keeper_protocol = 8;
-inline constexpr std::uint32_t keeper_protocol =
-    oldest_keeper_protocol + newest_feature_level - first_feature_level;
 
 enum class OutputStream : std::uint8_t { out = 0, err = 1 };
 
@@ -58,13 +62,8 @@ struct Start {
   std::string remark = {};  ///< for its submitter: what its stderr begins with
   Submitter submitter = {};
   std::vector<TaskId> others = {};  ///< tasks of its placing that are started in the same way
-  Hint<3, ResourceLimits> limits = {};
-  Since<3, Boxed<Isolation>> isolation = {};  ///< unset: it runs as the keeper's account
-  /// The cluster can no longer be downgraded to a release that would ignore output in the journal.
-  /// Only the keepers of gpl 0.3.0 use it.
-  Hint<4, bool> may_journal_output = {};
-  /// The cluster is at level 5, so small output may become a record (attempt::OutputRecord).
-  Hint<5, bool> may_record_output = {};
+  Added<ResourceLimits> limits = {};
+  Added<Boxed<Isolation>> isolation = {};  ///< unset: it runs as the keeper's account
   friend bool operator==(const Start&, const Start&) = default;
 };
 /// The answer to NeedsFiles: they are in AttemptFolder::staged_path_of, or why they cannot be had.
@@ -75,10 +74,10 @@ struct Staged {
   std::string lower =
       {};  ///< instead: a folder with them that is not to be written to, for an overlay
   std::int32_t errno_value = 0;      ///< with `why_not`, as of FailedToStart
-  Hint<5, ContentId> tree = {};      ///< of the files; "": that of the launch spec
-  Hint<5, std::string> remark = {};  ///< for the attempt's standard error
+  Added<ContentId> tree = {};        ///< of the files; "": that of the launch spec
+  Added<std::string> remark = {};    ///< for the attempt's standard error
   /// The staged directory is an upper layer, with the differences between `lower` and `tree`.
-  Since<5, bool> has_upper = {};
+  Added<bool> has_upper = {};
   friend bool operator==(const Staged&, const Staged&) = default;
 };
 /// An attempt that has ended: what it made was taken out of `work`, and the rest is as it was.
@@ -91,9 +90,9 @@ struct TakeCopy {
 struct End {
   Fence attempt;
   bool only_waiting = false;  ///< not if it has begun, or may at any moment
-  Hint<4, StopKind> kind = {};
+  Added<StopKind> kind = {};
   /// If set, an unknown attempt is recorded as a cancelled one of this job, and so can never start.
-  Hint<4, JobId> revokes = {};
+  Added<JobId> revokes = {};
   friend bool operator==(const End&, const End&) = default;
 };
 /// The cluster has its outcome, or does not want it: it need not be told again.
@@ -110,7 +109,7 @@ struct Current {
 struct OfferChanged {
   PeerOffer offer;
   /// The variables that the worker passes on to every job.
-  Hint<4, std::vector<EnvironmentVariable>> job_variables = {};
+  Added<std::vector<EnvironmentVariable>> job_variables = {};
   friend bool operator==(const OfferChanged&, const OfferChanged&) = default;
 };
 /// Tell how its output grows (Grew), at once and from now on; or no more.
@@ -132,7 +131,7 @@ struct Follow {
 struct Signal {
   Fence attempt;
   std::int32_t number = 0;
-  Since<4, SignalTarget> target = {};
+  Added<SignalTarget> target = {};
   friend bool operator==(const Signal&, const Signal&) = default;
 };
 /// For a job with pass_stdin; in order, from offset 0 on. Answered with InputTaken. What is at an
@@ -189,38 +188,40 @@ struct Retire {
 /// The machine is shutting down. End every running attempt as lost, after its grace period, start
 /// no other, and exit once this peer has disconnected.
 struct ShutDown {
-  static constexpr FeatureLevel added_in = 4;
   friend bool operator==(const ShutDown&, const ShutDown&) = default;
 };
 
 /// Requests the listening socket that a process of the attempt has on a port. Answered with
 /// ListenerFound.
 struct FindListener {
-  static constexpr FeatureLevel added_in = 3;
   Fence attempt;
   std::uint16_t port = 0;  ///< 0: the port that gpl gave the attempt
   friend bool operator==(const FindListener&, const FindListener&) = default;
 };
 /// Adds a line of gpl's own to the standard error of a running attempt.
 struct Warn {
-  static constexpr FeatureLevel added_in = 4;
   Fence attempt;
   std::string text;
   friend bool operator==(const Warn&, const Warn&) = default;
 };
 /// The peer has stored these attempts' records durably, so the journal no longer needs them.
 struct DropRecords {
-  static constexpr FeatureLevel added_in = 5;
   std::vector<Fence> attempts;
   bool erases = false;  ///< rewrite the journal now, without dropped and discarded output
   friend bool operator==(const DropRecords&, const DropRecords&) = default;
 };
 /// HeldAttempts::grant.
 struct Grant {
-  static constexpr FeatureLevel added_in = 5;
   Fence attempt;
   bool is_refused = false;  ///< it needs its slot in the log, so earlier outcomes are synced now
   friend bool operator==(const Grant&, const Grant&) = default;
+};
+/// Takes over what other keepers have left on disk. The response is a hello and a new listing, as
+/// after a new connection, but commands of Exec continue.
+struct Recover {
+  std::vector<std::uint32_t> generations;  ///< whose keepers have exited
+  std::vector<Fence> foreign;              ///< the attempts of the keepers that still run
+  friend bool operator==(const Recover&, const Recover&) = default;
 };
 
 }  // namespace to_keeper
@@ -269,8 +270,8 @@ struct Ended {
   EndedAttempt attempt;
   bool forgotten = false;     ///< as in Forget
   bool left_nothing = false;  ///< at most `record`: it has no folder, and is told of no Grew
-  Hint<3, std::optional<FinalUsage>> usage = {};  ///< only in the first message about this end
-  Hint<5, std::optional<RecordedOutput>> record = {};
+  Added<std::optional<FinalUsage>> usage = {};  ///< only in the first message about this end
+  Added<std::optional<RecordedOutput>> record = {};
   friend bool operator==(const Ended&, const Ended&) = default;
 };
 /// The attempt runs (not said of a task that is over at once, if another follows); at a peer's
@@ -280,7 +281,7 @@ struct Running {
   JobId job;
   TaskId task;
   std::optional<Instant> started_at;  ///< nothing: it is about to start
-  Hint<3, std::int32_t> pid = {};     ///< of its first process; 0 if that is not running
+  Added<std::int32_t> pid = {};       ///< of its first process; 0 if that is not running
   friend bool operator==(const Running&, const Running&) = default;
 };
 /// It can begin soon, and there are no files for it here. Said again to a peer that comes later.
@@ -309,12 +310,10 @@ struct KeeperNote {
 
 /// Sent when the health of a replica changes, and for every replica when a peer connects.
 struct Probed {
-  static constexpr FeatureLevel added_in = 3;
   ReplicaHealth health;
   friend bool operator==(const Probed&, const Probed&) = default;
 };
 struct ListenerFound {
-  static constexpr FeatureLevel added_in = 3;
   to_keeper::FindListener request;
   std::string problem = {};  ///< if it is set, the job has no such listener
   bool is_foreign = false;   ///< another program listens on the port
@@ -331,7 +330,6 @@ struct ListenerFound {
 /// A call has ended with only a record, which is not synced yet, and `next` waits behind it. The
 /// keeper sends this to its peer, which sends it to the calls' home peer. Done is the grant.
 struct AskGrant {
-  static constexpr FeatureLevel added_in = 5;
   EndedAttempt ended;
   std::string packed;
   Fence next;
@@ -344,7 +342,8 @@ struct PeerToKeeperMessages
                    to_keeper::Signal, to_keeper::Input, to_keeper::Exec, to_keeper::ExecSignal,
                    to_keeper::ExecTaken, to_keeper::Discard, to_keeper::Retire, to_keeper::Staged,
                    to_keeper::TakeCopy, to_keeper::Limit, to_keeper::FindListener, to_keeper::Warn,
-                   to_keeper::ShutDown, to_keeper::DropRecords, to_keeper::Grant> {};
+                   to_keeper::ShutDown, to_keeper::DropRecords, to_keeper::Grant,
+                   to_keeper::Recover> {};
 using PeerToKeeper = OneOf<PeerToKeeperMessages>;
 struct KeeperToPeerMessages
     : Alternatives<KeeperHello, from_keeper::Grew, from_keeper::InputTaken, from_keeper::Ended,

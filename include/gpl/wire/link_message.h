@@ -16,11 +16,11 @@
 /// link. What one asks of another is a question of client_message.h.
 namespace gpl::wire {
 
-/// The first message of either side. A newer gpl may send more.
+/// The first message of either side. Its form is the same in all releases, which may add members.
 struct LinkHello {
   static constexpr std::size_t may_grow_beyond = 9;
   PeerId peer;
-  std::uint64_t cluster = 0;  ///< 0: it wants to join the other's
+  std::uint64_t cluster = 0;  ///< 0: it only requests the other side's hello
   std::string name;           ///< of the machine
   std::string version;        ///< of gpl, for people
   std::uint64_t process =
@@ -32,20 +32,15 @@ struct LinkHello {
   std::uint64_t epoch = 0;  ///< of the cluster, as far as it knows: others have no link with it
   /// Its clock as it says this: so `process_began` is known by the clock of who hears it.
   Instant said_at = {};
-  Hint<3, FeatureLevel> newest_level = {};   ///< that its gpl supports
-  Hint<3, FeatureLevel> cluster_level = {};  ///< as far as it knows
-  Hint<4, bool> never_votes = {};
-
-  /// The level of the messages that it can read. gpl 0.1.0 does not send one.
-  FeatureLevel level() const {
-    return newest_level.is_default() ? first_feature_level : *newest_level;
-  }
+  Added<std::uint32_t> protocol = {};  ///< wire::protocol of its gpl
+  Added<std::uint32_t> unused = {};    ///< must stay 0: other values make earlier releases exit
+  Added<bool> never_votes = {};
   friend bool operator==(const LinkHello&, const LinkHello&) = default;
 };
 /// The other side is not taken as a peer; the link ends with it.
 struct LinkRefused {
   std::string why;                     ///< for a person
-  Hint<3, RosterVersion> roster = {};  ///< set if this version of the roster excludes the receiver
+  Added<RosterVersion> roster = {};    ///< set if this version of the roster excludes the receiver
   friend bool operator==(const LinkRefused&, const LinkRefused&) = default;
 };
 struct Ping {
@@ -106,13 +101,11 @@ struct CallBack {
 
 /// Answered with RosterIs if the receiver has a later version.
 struct AskRoster {
-  static constexpr FeatureLevel added_in = 3;
   RosterVersion known;
   friend bool operator==(const AskRoster&, const AskRoster&) = default;
 };
 /// Also the content of the file STATE/peer/roster.
 struct RosterIs {
-  static constexpr FeatureLevel added_in = 3;
   Roster roster;
   friend bool operator==(const RosterIs&, const RosterIs&) = default;
 };
@@ -120,7 +113,6 @@ struct RosterIs {
 /// Requests a link between two peers that do not keep one. The leader
 /// forwards it, `to` replies in the same way, and each side dials the other.
 struct Rendezvous {
-  static constexpr FeatureLevel added_in = 3;
   PeerId from;
   PeerId to;
   std::vector<std::string> addresses;  ///< of `from`; the leader adds the one that it observes
@@ -129,13 +121,11 @@ struct Rendezvous {
 };
 /// The sender does not need the link. The receiver closes the link unless it needs the link itself.
 struct LinkUnused {
-  static constexpr FeatureLevel added_in = 3;
   friend bool operator==(const LinkUnused&, const LinkUnused&) = default;
 };
 
 /// Arranges a connection through a third peer, the relay, which copies its bytes.
 struct RelayStep {
-  static constexpr FeatureLevel added_in = 4;
   enum class Kind : std::uint8_t {
     ask,    ///< to a possible relay: has it a direct link with `peer`?
     offer,  ///< its response if it has
@@ -147,19 +137,16 @@ struct RelayStep {
 };
 /// The sender has tried to connect to the receiver's port.
 struct PortTested {
-  static constexpr FeatureLevel added_in = 4;
   bool is_open = false;
   friend bool operator==(const PortTested&, const PortTested&) = default;
 };
 /// To the leader: whether the sender wants log entries only when they concern it. It holds for the
 /// term and the link. Unless `is_lazy`, the response is PaceSet.
 struct SetPace {
-  static constexpr FeatureLevel added_in = 4;
   bool is_lazy = false;
   friend bool operator==(const SetPace&, const SetPace&) = default;
 };
 struct PaceSet {
-  static constexpr FeatureLevel added_in = 4;
   raft::Index commit = 0;  ///< the leader's
   friend bool operator==(const PaceSet&, const PaceSet&) = default;
 };

@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
+#include "gpl/core/added.h"
 #include "gpl/core/attempt.h"
 #include "gpl/core/boxed.h"
-#include "gpl/core/feature_level.h"
 #include "gpl/core/gpu_reading.h"
 #include "gpl/core/id.h"
 #include "gpl/core/job.h"
@@ -19,7 +19,6 @@ namespace gpl::wire {
 
 /// Requests the GPU readings and counters of all reachable peers. Answered with ClusterLoad.
 struct AskLoad {
-  static constexpr FeatureLevel added_in = 3;
   static constexpr Duration max_span = seconds(86'400);
   static constexpr std::uint32_t max_points = 300;
   Duration span = {};        ///< of the history, which ends now
@@ -56,10 +55,10 @@ struct PeerLoad {
   std::uint64_t term = 0;
   std::uint64_t commit_index = 0;
   std::vector<FollowerLag> followers;                ///< only from the leader
-  Hint<4, std::optional<Duration>> loop_delay = {};  ///< the longest in the last one to two minutes
+  Added<std::optional<Duration>> loop_delay = {};    ///< the longest in the last one to two minutes
   /// The disk of its state directory, and the part that is free beyond the reserve. 0: unknown.
-  Hint<5, std::uint64_t> disk_bytes = {};
-  Hint<5, std::uint64_t> disk_usable_bytes = {};
+  Added<std::uint64_t> disk_bytes = {};
+  Added<std::uint64_t> disk_usable_bytes = {};
 };
 
 /// A job that holds a GPU.
@@ -70,7 +69,6 @@ struct GpuUser {
 };
 
 struct ClusterLoad {
-  static constexpr FeatureLevel added_in = 3;
   std::vector<PeerLoad> peers;  ///< those that responded in time
   std::vector<GpuUser> users;
 };
@@ -115,20 +113,17 @@ struct MachineResources {
 
 /// Answered with JobResources.
 struct AskResources {
-  static constexpr FeatureLevel added_in = 3;
   JobId job;
   bool with_history = false;
 };
 
 struct JobResources {
-  static constexpr FeatureLevel added_in = 3;
   std::vector<MachineResources> machines;  ///< by name
   std::vector<std::string> unreachable;    ///< machines that ran the job and did not respond
 };
 
 /// From an ephemeral worker: keep its measurements of a job. Answered with Done or Refused.
 struct KeepResources {
-  static constexpr FeatureLevel added_in = 3;
   JobId job;
   Boxed<MachineResources> resources;
 };
@@ -148,15 +143,12 @@ struct ResourceRecord {
 };
 
 /// Answered with QueueStatistics.
-struct AskStatistics {
-  static constexpr FeatureLevel added_in = 3;
-};
+struct AskStatistics {};
 
 /// The names appear in metrics.
 enum class EndKind { succeeded, failed, cancelled, timed_out, lost };
 
 struct QueueStatistics {
-  static constexpr FeatureLevel added_in = 3;
   static constexpr std::array<std::int64_t, 9> wait_bounds_seconds = {
       1, 10, 60, 300, 900, 3600, 14'400, 43'200, 86'400};
   std::uint64_t queued = 0;
@@ -171,6 +163,8 @@ struct QueueStatistics {
   std::vector<std::uint64_t> ends;   ///< by EndKind
   std::vector<std::uint64_t> waits;  ///< one count for each bound, then one for longer waits
   Duration total_wait;
+  /// Its disk operations, proposals and copies that are due or in progress.
+  std::uint64_t background_tasks = 0;
 };
 
 /// Narrows a ListJobs to the newest `limit` jobs that meet all conditions.

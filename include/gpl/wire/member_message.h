@@ -14,12 +14,10 @@ namespace gpl::wire {
 
 /// Answered with Invited. The client generates the ticket's secret and sends only its hash.
 struct InviteMember {
-  static constexpr FeatureLevel added_in = 3;
   RequestId request;
   roster_change::Invite invitation;
 };
 struct Invited {
-  static constexpr FeatureLevel added_in = 3;
   std::string member_key;  ///< auth::Key::text
   std::uint64_t cluster = 0;
   PublicKey machine;  ///< of the responding peer
@@ -28,16 +26,14 @@ struct Invited {
 
 /// The only request of a connection with auth::Purpose::join. Answered with Members.
 struct RedeemTicket {
-  static constexpr FeatureLevel added_in = 3;
   RequestId request;
   std::string secret;
   std::string host;
   PeerId peer;  ///< only with a worker's ticket
-  Hint<3, bool> is_ephemeral = {};
+  Added<bool> is_ephemeral = {};
 };
 /// Adds a machine under the name of the requesting administrator. Answered with Members.
 struct EnrolMachine {
-  static constexpr FeatureLevel added_in = 3;
   RequestId request;
   PublicKey key;
   std::string host;
@@ -45,43 +41,32 @@ struct EnrolMachine {
 };
 /// Answered with Members.
 struct RevokeMember {
-  static constexpr FeatureLevel added_in = 3;
   RequestId request;
   std::string name;  ///< of a member or a peer, or the ID of one device
 };
 /// Enrols the connected peers and a remote requester, and retires the key. Answered with Members.
 struct RotateKey {
-  static constexpr FeatureLevel added_in = 3;
   RequestId request;
 };
 /// Answered with Members.
-struct AskMembers {
-  static constexpr FeatureLevel added_in = 3;
-};
+struct AskMembers {};
 /// Answered with one AuditTrail or more.
-struct AskAuditTrail {
-  static constexpr FeatureLevel added_in = 3;
-};
+struct AskAuditTrail {};
 /// Answered with TrustedMachines.
-struct AskTrustedMachines {
-  static constexpr FeatureLevel added_in = 3;
-};
+struct AskTrustedMachines {};
 /// From a node of a gang to the peer of node 0. Answered with SecretsAre, which has one value.
 struct AskGangKey {
-  static constexpr FeatureLevel added_in = 3;
   JobId job;
   PlacingName gang;
 };
 /// From a machine with the role worker to a trusted peer, which fetches the tree's manifest from it
 /// as proof and then proposes the command. Answered with Done once that is applied, or Refused.
 struct RecordCheckpoint {
-  static constexpr FeatureLevel added_in = 4;
   command::Checkpoint checkpoint;
 };
 
 /// The machines that may serve clients.
 struct TrustedMachines {
-  static constexpr FeatureLevel added_in = 3;
   RosterVersion version;
   std::vector<PublicKey> keys;
   /// Until the shared key is retired, unreachable machines may be missing from `keys`.
@@ -96,7 +81,6 @@ struct UnlistedPeer {
   std::string name;
 };
 struct Members {
-  static constexpr FeatureLevel added_in = 3;
   static constexpr std::size_t max_jobs = 20;
   std::uint64_t cluster = 0;
   Instant now;
@@ -109,7 +93,6 @@ struct Members {
 };
 
 struct AuditTrail {
-  static constexpr FeatureLevel added_in = 3;
   std::vector<AuditEvent> events;  ///< oldest first
   bool has_more = false;
 };

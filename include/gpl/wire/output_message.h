@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "gpl/core/added.h"
 #include "gpl/core/attempt.h"
-#include "gpl/core/feature_level.h"
 #include "gpl/core/id.h"
 #include "gpl/core/time.h"
 #include "gpl/wire/keeper_message.h"
@@ -34,8 +34,8 @@ struct Follow {
   bool attached = false;
   std::optional<std::uint64_t> last_bytes = {};  ///< of what each stream has by now: no more
   // Between peers:
-  Hint<3, bool> confirms = {};  ///< requests Output::ends_attempt
-  Hint<3, PeerId> ran_on = {};  ///< selects the attempts of this worker, originals or copies
+  Added<bool> confirms = {};  ///< requests Output::ends_attempt
+  Added<PeerId> ran_on = {};  ///< selects the attempts of this worker, originals or copies
 };
 /// The client has handed on so many bytes of what was sent to it for this question: more may be
 /// sent. At most `follow_window_bytes` are on their way.
@@ -87,11 +87,11 @@ struct FollowAttempt {
   std::uint64_t err_bytes = 0;
   bool attached = false;  ///< as in Follow
   /// The sender passes the output on to an attached client, so it counts as delivered.
-  Hint<3, bool> delivers = {};
+  Added<bool> delivers = {};
   /// If the output is a record, AttemptOver has it, and Output may be left out.
-  Hint<5, bool> takes_record = {};
+  Added<bool> takes_record = {};
   /// If set, the only response is AttemptOver, with the records that these ended attempts have.
-  Hint<5, std::vector<Fence>> batch = {};
+  Added<std::vector<Fence>> batch = {};
   static constexpr std::size_t max_batch = 128;
 };
 struct InputTaken {
@@ -103,10 +103,9 @@ struct Output {
   std::uint64_t skipped_bytes = 0;  ///< before it: neither head nor tail of what nobody followed
   Instant written_at = {};          ///< by its worker's clock; 0: not known
   /// The attempt has ended and all its output has been sent. This message carries no data.
-  Hint<3, bool> ends_attempt = {};
+  Added<bool> ends_attempt = {};
 };
 struct TaskEnded {
-  static constexpr std::size_t may_grow_beyond = 5;
   JobId job;
   TaskId task;
   AttemptId attempt;
@@ -118,7 +117,7 @@ struct JobEnded {
   JobId job;
   std::optional<TaskId> failed_task;  ///< of lowest number
   Outcome outcome;                    ///< its, or that of the last one
-  Hint<5, std::string> warning = {};  ///< about the job as a whole
+  Added<std::string> warning = {};    ///< about the job as a whole
 };
 struct ExecEnded {
   Outcome outcome;
@@ -136,7 +135,7 @@ struct AttemptRecord {
 struct AttemptOver {
   std::optional<Outcome> outcome;
   std::optional<Instant> started_at;
-  Hint<5, std::vector<AttemptRecord>> records = {};  ///< see FollowAttempt
+  Added<std::vector<AttemptRecord>> records = {};  ///< see FollowAttempt
 };
 
 }  // namespace gpl::wire

@@ -11,24 +11,19 @@ namespace gpl::wire {
 
 /// The receiving peer makes a dry run and will drive the pool. Answered with PoolText: a note.
 struct AddPool {
-  static constexpr FeatureLevel added_in = 3;
   std::uint64_t id = 0;  ///< random; a repeated request adds nothing
   Boxed<PoolDefinition> definition;
 };
 /// Answered with Done.
 struct ControlPool {
-  static constexpr FeatureLevel added_in = 3;
   enum class Action : std::uint8_t { pause = 0, resume = 1, remove = 2, force_remove = 3 };
   std::uint64_t id = 0;
   Action action = Action::pause;
 };
 /// Answered with Pools.
-struct AskPools {
-  static constexpr FeatureLevel added_in = 3;
-};
+struct AskPools {};
 /// Answered with PoolText: the stderr of the pool's latest workers.
 struct AskPoolLog {
-  static constexpr FeatureLevel added_in = 3;
   std::uint64_t id = 0;
 };
 
@@ -49,11 +44,9 @@ struct PoolSummary {
   std::vector<AllocationSummary> allocations;
 };
 struct Pools {
-  static constexpr FeatureLevel added_in = 3;
   std::vector<PoolSummary> pools;  ///< by name
 };
 struct PoolText {
-  static constexpr FeatureLevel added_in = 3;
   std::string text;
 };
 

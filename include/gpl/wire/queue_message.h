@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
+#include "gpl/core/added.h"
 #include "gpl/core/attempt.h"
 #include "gpl/core/boxed.h"
-#include "gpl/core/feature_level.h"
 #include "gpl/core/id.h"
 #include "gpl/core/job.h"
 #include "gpl/core/start_estimate.h"
@@ -26,13 +26,12 @@ struct QueueCursor {
 
 /// Answered with one QueuePage.
 struct AskQueue {
-  static constexpr FeatureLevel added_in = 4;
   static constexpr std::size_t max_jobs = 100'000;
   std::vector<JobId> jobs = {};               ///< ascending; empty: all jobs
   std::optional<Duration> ended_within = {};  ///< also lists the tasks that ended this recently
   bool details = false;  ///< requests QueueJob::details, which may require reading the disk
   QueueCursor from = {};
-  Hint<5, bool> estimates_starts = {};  ///< requests QueueJob::start
+  Added<bool> estimates_starts = {};  ///< requests QueueJob::start
 };
 
 /// Consecutive tasks in the same state. A gang counts as one task.
@@ -84,11 +83,10 @@ struct QueueJob {
   Wait wait = Wait::resources;
   std::vector<QueueTasks> tasks = {};  ///< ascending; a large array continues on the next page
   Boxed<QueueDetails> details = {};
-  Hint<5, Boxed<StartEstimate>> start = {};
+  Added<Boxed<StartEstimate>> start = {};
 };
 
 struct QueuePage {
-  static constexpr FeatureLevel added_in = 4;
   std::vector<QueueJob> jobs = {};  ///< ascending; a requested job is listed even without `tasks`
   std::optional<QueueCursor> next = {};
   Instant now = {};  ///< by the peer's clock

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "gpl/core/added.h"
 #include "gpl/core/attempt.h"
-#include "gpl/core/feature_level.h"
 #include "gpl/core/id.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/time.h"
@@ -21,13 +21,13 @@ struct AskResults {
   std::optional<TaskId> task;
   bool attached = false;  ///< who asks stays with the job, and waits longer for a peer that is away
   bool so_far = false;    ///< at once, with what attempts that run have made by now
-  Hint<3, std::optional<TaskRange>> tasks = {};  ///< only the files of these tasks are wanted
+  Added<std::optional<TaskRange>> tasks = {};  ///< only the files of these tasks are wanted
   /// Between peers: respond at once with the files that have a manifest, and with checkpoints.
-  Hint<3, bool> only_stored = {};
-  Since<4, bool> source = {};       ///< lists the submitted files instead, at once
-  Hint<5, std::string> below = {};  ///< with `source`: only the files at or below this path
+  Added<bool> only_stored = {};
+  Added<bool> source = {};        ///< lists the submitted files instead, at once
+  Added<std::string> below = {};  ///< with `source`: only the files at or below this path
   /// Also lists the versions that a resumed attempt has replaced, below `earlier_directory`.
-  Hint<5, bool> with_earlier = {};
+  Added<bool> with_earlier = {};
 };
 inline constexpr std::string_view earlier_directory = "gpl-earlier";
 
@@ -38,17 +38,17 @@ struct FetchFile {
   std::string path;
   std::uint64_t offset = 0;
   std::uint32_t size_bytes = 0;    ///< up to `piece_limit_bytes`
-  Hint<4, bool> only_digest = {};  ///< requests FilePiece::digest in place of the data
+  Added<bool> only_digest = {};    ///< requests FilePiece::digest in place of the data
 };
 inline constexpr std::uint32_t piece_limit_bytes = 1024 * 1024;
-/// The client has these files on its disk. A peer of gpl 0.1.0 deletes them. A later peer keeps
-/// them and records their `FileUse`. Answered with Done.
+/// The client has these files on its disk. The peer keeps them and records their `FileUse`.
+/// Answered with Done.
 struct ForgetFiles {
   JobId job;
   TaskId task;
   std::vector<std::string> paths;
-  Since<3, bool> only_fetched = {};            ///< by `gpl get`; otherwise `--out` delivered them
-  Hint<3, std::optional<Fence>> attempt = {};  ///< files of later attempts are not meant
+  Added<bool> only_fetched = {};             ///< by `gpl get`; otherwise `--out` delivered them
+  Added<std::optional<Fence>> attempt = {};  ///< files of later attempts are not meant
 };
 
 /// For peers: of which of these jobs are files kept there? Answered with KeptJobs.
@@ -65,7 +65,6 @@ struct HandedAttempt {
 /// From an ephemeral worker: fetch and keep the output and all output files of these attempts.
 /// Answered with Done once they are durable, or Refused.
 struct HandOver {
-  static constexpr FeatureLevel added_in = 3;
   static constexpr std::size_t max_attempts = 500;
   JobId job;
   std::vector<HandedAttempt> attempts;
@@ -109,7 +108,6 @@ enum class SourceRole : std::uint8_t {
 };
 
 struct ResultFile {
-  static constexpr std::size_t may_grow_beyond = 7;
   TaskId task;
   std::string path;
   std::uint64_t size_bytes = 0;
@@ -118,16 +116,16 @@ struct ResultFile {
   bool is_link = false;
   bool is_folder = false;
   Fence attempt{};  ///< that made it
-  /// Absent if its attempt is still running, or was collected by gpl 0.1.0.
-  Hint<3, std::optional<StoredFile>> stored = {};
+  /// Absent if its attempt is still running, or was collected without a manifest.
+  Added<std::optional<StoredFile>> stored = {};
   /// An earlier attempt also wrote this path, which the job's checkpoint does not carry over.
-  Hint<4, bool> was_restarted = {};
+  Added<bool> was_restarted = {};
   /// For clients: the `task_directory` of a grid's task. Requests still name the file by `path`.
-  Hint<4, std::string> directory = {};
+  Added<std::string> directory = {};
   /// Between peers: this is no file, but a staged path that the attempt has deleted.
-  Since<5, bool> is_removed = {};
-  Hint<5, bool> is_unfinished = {};  ///< for clients: its array task has not succeeded
-  Hint<5, SourceRole> role = {};     ///< only with AskResults::below
+  Added<bool> is_removed = {};
+  Added<bool> is_unfinished = {};  ///< for clients: its array task has not succeeded
+  Added<SourceRole> role = {};     ///< only with AskResults::below
 
   /// Where a download puts the file, relative to its target.
   std::string local_path() const {
@@ -138,15 +136,15 @@ struct Results {
   std::vector<ResultFile> files;
   std::optional<Instant> kept_until;
   std::string lacking = {};  ///< for a person: why these may not be all
-  Hint<3, std::vector<MissingFiles>> missing = {};
-  Hint<3, bool> has_more = {};  ///< another Results follows; only the last has more than `files`
+  Added<std::vector<MissingFiles>> missing = {};
+  Added<bool> has_more = {};  ///< another Results follows; only the last has more than `files`
 };
 struct FilePiece {
   std::string data;             ///< a link: its target
   bool last = false;            ///< the file ends with it
   std::int64_t changed_ns = 0;  ///< the file, as seen after reading: a job may still write it
   std::uint64_t inode = 0;
-  Hint<4, ContentId> digest = {};  ///< of the data, which is then left out
+  Added<ContentId> digest = {};  ///< of the data, which is then left out
 };
 struct KeptJobs {
   std::vector<JobId> jobs;

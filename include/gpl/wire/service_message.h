@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "gpl/core/attempt.h"
-#include "gpl/core/feature_level.h"
 #include "gpl/core/id.h"
 #include "gpl/core/service_state.h"
 
@@ -16,7 +15,6 @@ namespace gpl::wire {
 /// Requests the attempts to which connections may go. Answered with Routes now and after every
 /// change, or with Refused.
 struct WatchRoutes {
-  static constexpr FeatureLevel added_in = 3;
   std::string service;  ///< all active versions of this service; "": the ordinary job `job`
   JobId job;
   std::optional<TaskId> task;  ///< by default all replicas, or the job's first task
@@ -30,7 +28,6 @@ struct Route {
 };
 
 struct Routes {
-  static constexpr FeatureLevel added_in = 3;
   std::vector<Route> routes;
   JobId idle_job;  ///< if set, there is no route until WakeService names this job
   bool has_ended = false;
@@ -39,7 +36,6 @@ struct Routes {
 
 /// Answered with Done or Refused.
 struct WakeService {
-  static constexpr FeatureLevel added_in = 3;
   JobId job;
 };
 
@@ -47,7 +43,6 @@ struct WakeService {
 /// that no byte has reached the job, if it comes first. Done follows when both directions have
 /// ended. Any other final response resets the connection.
 struct OpenTunnel {
-  static constexpr FeatureLevel added_in = 3;
   Fence attempt;
   PeerId peer;             ///< the worker; any other peer relays the request to it
   std::uint16_t port = 0;  ///< 0: the port that gpl gave the attempt
@@ -55,7 +50,6 @@ struct OpenTunnel {
 
 /// Sent in both directions, under the number of an OpenTunnel.
 struct TunnelData {
-  static constexpr FeatureLevel added_in = 3;
   static constexpr std::uint32_t initial_credit = 16 * 1024;
   std::string data;
   std::uint32_t credit = 0;           ///< the receiver may send this many more bytes

@@ -6,15 +6,16 @@
 #include <string>
 #include <vector>
 
+#include "gpl/core/added.h"
 #include "gpl/core/attempt.h"
 #include "gpl/core/explain.h"
 #include "gpl/core/failure_history.h"
-#include "gpl/core/feature_level.h"
 #include "gpl/core/finding.h"
 #include "gpl/core/id.h"
 #include "gpl/core/job.h"
 #include "gpl/core/job_oversight.h"
 #include "gpl/core/job_status.h"
+#include "gpl/core/members.h"
 #include "gpl/core/peer_view.h"
 #include "gpl/core/run_record.h"
 #include "gpl/core/time.h"
@@ -38,8 +39,8 @@ struct JobQuery {
 struct ListJobs {
   std::vector<JobQuery> queries;
   bool details = false;  ///< with the descriptions
-  Since<3, Boxed<JobFilter>> filter = {};
-  Hint<4, bool> records = {};  ///< with `details`: also JobSummary::record
+  Added<Boxed<JobFilter>> filter = {};
+  Added<bool> records = {};  ///< with `details`: also JobSummary::record
 };
 /// Answered with ClusterStatus.
 struct AskCluster {};
@@ -47,10 +48,10 @@ struct AskCluster {};
 struct AskExplanation {
   std::optional<JobId> job;
   Requirement requirement;                           ///< without a job
-  Hint<3, std::optional<Duration>> time_limit = {};  ///< without a job
-  Hint<5, bool> estimates_start = {};                ///< with a job: requests Explanation::start
+  Added<std::optional<Duration>> time_limit = {};    ///< without a job
+  Added<bool> estimates_start = {};                  ///< with a job: requests Explanation::start
   /// Without a job: whether it would be. If this is absent, rules and quotas' defaults are ignored.
-  Hint<5, std::optional<bool>> is_preemptible = {};
+  Added<std::optional<bool>> is_preemptible = {};
 };
 /// What is wrong with the peer that is asked. Answered with Health.
 struct AskHealth {};
@@ -67,13 +68,12 @@ struct JobCopies {
 };
 
 struct JobSummary {
-  static constexpr std::size_t may_grow_beyond = 25;
   JobId id;
   std::string name;
   Submitter submitter;
   std::string submitter_name;
   std::vector<std::string> command;
-  std::string state;  ///< queued, held, blocked, starting, running, ended
+  JobStatus status;
   Instant submitted_at;
   std::optional<Instant> started_at;
   std::optional<Instant> ended_at;
@@ -96,45 +96,48 @@ struct JobSummary {
   std::uint64_t cancelled = 0;                ///< tasks: they are not among those that failed
   std::string checkpoint;                     ///< "saved 3m ago, on lab1 and lab2"
   bool is_own = false;                        ///< the asker's; told in a JobList
-  Hint<3, JobStatus> status = {};             ///< read it with `status_of` (status_fields.h)
-  Hint<3, std::string> user = {};  ///< the name that a submitter with a client key reported
-  Hint<3, std::optional<JobCopies>> copies = {};
-  /// The cluster's level when the job was submitted; 0 if that was below 3.
-  Hint<3, FeatureLevel> submitted_at_level = {};
-  Hint<3, Boxed<ServiceSummary>> service = {};
+  Added<std::string> user = {};  ///< the name that a submitter with a client key reported
+  Added<std::optional<JobCopies>> copies = {};
+  Added<bool> has_no_rows = {};  ///< as in JobRules
+  Added<Boxed<ServiceSummary>> service = {};
   /// The places where it kept failing although it works elsewhere.
-  Hint<4, std::vector<FailingPlace>> failing_places = {};
-  Hint<4, JobId> build = {};         ///< the latest job that builds or built its locked environment
-  Hint<4, std::string> folder = {};  ///< JobSpec::folder, in a JobList, if the client may read it
-  Hint<4, bool> is_call = {};        ///< of a Python function; in a JobList
-  Hint<4, Boxed<RunRecord>> record = {};   ///< only together with `description`
-  Hint<5, std::string> save_failure = {};  ///< why the last checkpoint was not saved
-  Hint<5, Boxed<JobOversight>> oversight = {};
+  Added<std::vector<FailingPlace>> failing_places = {};
+  Added<JobId> build = {};         ///< the latest job that builds or built its locked environment
+  Added<std::string> folder = {};  ///< JobSpec::folder, in a JobList, if the client may read it
+  Added<bool> is_call = {};        ///< of a Python function; in a JobList
+  Added<Boxed<RunRecord>> record = {};   ///< only together with `description`
+  Added<std::string> save_failure = {};  ///< why the last checkpoint was not saved
+  Added<Boxed<JobOversight>> oversight = {};
 };
 struct JobList {
   std::vector<JobSummary> jobs;
   bool last = true;  ///< else another one follows
 };
-/// `given_up`: being removed after `gpl peers forget`. `unknown`: the sender is gpl 0.1.0.
-enum class PeerState { unknown, up, unreachable, given_up, draining, drained };
+inline bool has_ended(const JobSummary& job) { return job.status.state == JobState::ended; }
+
+/// `given_up`: being removed after `gpl peers forget`.
+enum class PeerState { up, unreachable, given_up, draining, drained };
+/// The state's name in tables and in JSON.
+inline std::string name_of(PeerState state) {
+  return state == PeerState::given_up ? "given up" : std::string(enumerator_name(state));
+}
 struct PeerSummary {
-  static constexpr std::size_t may_grow_beyond = 8;
   PeerId id;
   PeerView view;
-  std::string state;  ///< up, unreachable, given up, draining, drained
+  PeerState state = PeerState::up;
   Instant up_at;
   int cpus_lent = 0;
   std::uint64_t memory_lent_bytes = 0;
   std::string part;                          ///< in the consensus: leader, voter, learner; "" none
   std::string address;                       ///< where the asked peer reaches it; "": it does not
-  Hint<3, std::string> version = {};         ///< of its gpl; "": not known
-  Hint<3, FeatureLevel> feature_level = {};  ///< the highest that it lets the cluster move to
-  Hint<3, std::string> keeper_version = {};  ///< "": not known
-  Hint<3, PeerState> status = {};            ///< read it with `state_of` (status_fields.h)
-  Hint<3, bool> is_ephemeral = {};
+  Added<std::string> version = {};           ///< of its gpl; "": not known
+  Added<std::string> keeper_version = {};    ///< of its oldest keeper; "": not known
+  Added<bool> is_ephemeral = {};
 };
+inline bool is_reachable(const PeerSummary& peer) {
+  return peer.state != PeerState::unreachable && peer.state != PeerState::given_up;
+}
 struct ClusterStatus {
-  static constexpr std::size_t may_grow_beyond = 9;
   std::string cluster;  ///< its short id; "" none yet
   std::string leader;
   std::uint32_t voters = 0;
@@ -147,13 +150,12 @@ struct ClusterStatus {
   std::uint64_t submitted_lately = 0;  ///< jobs, in the last minute
   std::uint64_t ended_lately = 0;
   std::uint64_t more_ended = 0;               ///< that are not listed
-  Hint<3, FeatureLevel> feature_level = {};   ///< of the cluster
-  Hint<4, std::uint64_t> single_copies = {};  ///< items that should have two holders and have one
-  Hint<4, bool> cannot_recover = {};  ///< the client may not run `gpl peers recover` on this peer
-  Hint<4, HistoryLimits> history = {};
+  Added<std::uint64_t> single_copies = {};    ///< items that should have two holders and have one
+  Added<bool> cannot_recover = {};  ///< the client may not run `gpl peers recover` on this peer
+  Added<HistoryLimits> history = {};
   /// The peer has reached no leader since it started, so any job or peer may be missing here.
-  Hint<5, bool> is_incomplete = {};
-  Hint<5, bool> was_restored = {};  ///< lately, from a backup; only for administrators
+  Added<bool> is_incomplete = {};
+  Added<bool> was_restored = {};  ///< lately, from a backup; only for administrators
 };
 struct Explained {
   Explanation explanation;
@@ -165,7 +167,6 @@ struct Health {
 };
 /// What the asked peer knows of a job and the cluster's state does not say.
 struct JobNotes {
-  static constexpr std::size_t may_grow_beyond = 8;
   std::uint64_t kept_files = 0;  ///< made and not fetched
   std::uint64_t kept_bytes = 0;
   std::optional<Instant> kept_until;
@@ -175,12 +176,11 @@ struct JobNotes {
   bool has_output = false;            ///< or may have: its keeper has not told yet
   bool ran = false;                   ///< there, whatever it made; or may have
   std::string unsaved = {};           ///< why its last checkpoint there was not saved
-  Hint<3, bool> stores_files = {};    ///< the peer has a manifest of the job's output files
-  Hint<3, std::vector<ReplicaHealth>> replicas = {};
+  Added<bool> stores_files = {};      ///< the peer has a manifest of the job's output files
+  Added<std::vector<ReplicaHealth>> replicas = {};
 };
 
 struct TaskReport {
-  static constexpr FeatureLevel added_in = 4;
   /// For a client, one for each task, ascending. For a peer, one for each file that was read, and
   /// one with `is_running` for each attempt that has started.
   std::vector<TaskRow> rows;

@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "gpl/core/attempt.h"
-#include "gpl/core/feature_level.h"
 #include "gpl/core/id.h"
 #include "gpl/core/time.h"
 
@@ -16,7 +15,6 @@ namespace gpl::wire {
 
 /// Answered with TaskReport. A peer gets only what the receiver stores itself.
 struct AskTasks {
-  static constexpr FeatureLevel added_in = 4;
   static constexpr std::uint64_t max_tasks = 250;
   static constexpr std::size_t max_pattern_bytes = 1024;
   static constexpr std::uint32_t max_points = 200;

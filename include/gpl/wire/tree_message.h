@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "gpl/core/added.h"
 #include "gpl/core/attempt.h"
-#include "gpl/core/feature_level.h"
 #include "gpl/core/id.h"
 #include "gpl/core/requirement.h"
 #include "gpl/core/shared_bytes.h"
@@ -20,18 +20,18 @@ namespace gpl::wire {
 /// Answered with ChunksMissing.
 struct AskChunks {
   std::vector<ContentId> chunks;
-  Hint<5, std::uint64_t> upload_bytes = {};  ///< refuses the request if these would not fit
+  Added<std::uint64_t> upload_bytes = {};  ///< refuses the request if these would not fit
   /// Asks the peer to forward this tree's large files to the likely second holder of such a job.
   /// `upload_bytes` then applies to that holder.
-  Hint<5, std::optional<Requirement>> forward_for = {};
+  Added<std::optional<Requirement>> forward_for = {};
 };
 /// Not answered: one that is refused (it is not what it says) ends the intake, and CommitTree is
 /// refused for its reason.
 struct PutChunks {
   ByteChain bundle;  ///< artifact::Bundle
   /// If set, the bundle holds only chunk number `index` of a large file (artifact::FilePosition).
-  Hint<3, ContentId> file = {};
-  Hint<3, std::uint32_t> index = {};
+  Added<ContentId> file = {};
+  Added<std::uint32_t> index = {};
 };
 /// A piece of the tree's manifest; not answered.
 struct PutManifest {
@@ -66,14 +66,14 @@ struct ResultChunks {
   PeerId holder;                         ///< the peer that is asked relays the request to this one
   std::vector<ChunkLocation> locations;  ///< one for each chunk
   bool verify = false;                   ///< the holder checks each hash before it sends the chunk
-  Since<4, bool> source = {};            ///< the paths are those of the submitted files
+  Added<bool> source = {};               ///< the paths are those of the submitted files
 };
 
 /// As many as are one bundle. Answered with ChunksAre, or Refused. A client must set `results`.
 struct FetchChunks {
   std::vector<ContentId> chunks;
   Transfer transfer = {};  ///< the asker's
-  Since<3, std::optional<ResultChunks>> results = {};
+  Added<std::optional<ResultChunks>> results = {};
 };
 
 /// Answered with TreeKept if it is kept for a job that the asker may read; else with Done.
@@ -88,21 +88,20 @@ struct AskParts {
 struct AskTransfers {
   std::vector<ContentId> trees;
   /// Asks instead whether that peer itself is receiving this job's files: one blank row means yes.
-  Hint<5, std::optional<JobId>> job = {};
+  Added<std::optional<JobId>> job = {};
 };
 /// Of all peers that can be reached. Answered with DataSets: those that were meant.
 struct AskData {
   enum class Action : std::uint8_t { list = 0, remove = 1, pin = 2, unpin = 3 };
   Action action = Action::list;
   ContentId tree;                 ///< but for a list
-  Hint<4, bool> with_usage = {};  ///< for a list: each peer also measures its state directory
+  Added<bool> with_usage = {};    ///< for a list: each peer also measures its state directory
   /// With `remove`, instead of `tree`: the inputs of all ended jobs, unless they are pinned.
-  Since<4, bool> all_unused = {};
+  Added<bool> all_unused = {};
 };
 /// Deletes the contents of a person's homes on system workers. Answered with DataSets, whose
 /// `usage` has the homes that were cleared.
 struct ClearHome {
-  static constexpr FeatureLevel added_in = 5;
   std::string person;     ///< "": the caller. Only an administrator may name another person
   std::string peer;       ///< its name; "": all that can be reached
   Submitter caller = {};  ///< only from a peer that passes the request on
@@ -113,14 +112,14 @@ struct FindEnvironment {
   /// With these packages, on the asked peer. "": with any, on every peer, which offers it from now
   /// on.
   std::string packages;
-  Hint<3, std::string> contents = {};  ///< PythonEnvironment::contents, with `packages`
+  Added<std::string> contents = {};  ///< PythonEnvironment::contents, with `packages`
 };
 struct TreeKept {
   ContentId tree;
 };
 struct ChunksMissing {
   std::vector<ContentId> chunks;
-  Hint<5, std::uint64_t> free_bytes = {};  ///< for uploads; only if no chunk was named
+  Added<std::uint64_t> free_bytes = {};  ///< for uploads; only if no chunk was named
 };
 struct TreePiece {
   std::string data;
@@ -130,7 +129,7 @@ struct ChunksAre {
   ByteChain bundle;  ///< artifact::Bundle
   /// For `FetchChunks::results`: the ascending positions of the chunks that are missing or damaged.
   /// The bundle has the others, in order.
-  Hint<3, std::vector<std::uint32_t>> unreadable = {};
+  Added<std::vector<std::uint32_t>> unreadable = {};
 };
 
 /// The parts of a tree are its chunks, each once and in order, cut into bundles that are as full as
@@ -164,7 +163,7 @@ struct DiskUsage {
   std::uint64_t free_bytes = 0;
   bool is_complete = true;  ///< otherwise measuring took too long, and the sizes are lower bounds
   std::uint64_t caches_bytes = 0;              ///< the cache directories of jobs
-  Hint<5, std::vector<HomeUsage>> homes = {};  ///< outside the state directory; the largest first
+  Added<std::vector<HomeUsage>> homes = {};    ///< outside the state directory; the largest first
 };
 inline std::uint64_t homes_bytes(const DiskUsage& usage) {
   std::uint64_t bytes = 0;
@@ -178,7 +177,7 @@ inline std::uint64_t total_bytes(const DiskUsage& usage) {
 struct DataSets {
   std::vector<HeldData> held;
   std::vector<std::string> problems;  ///< for a person: what was not done, and why
-  Hint<4, std::vector<DiskUsage>> usage = {};
+  Added<std::vector<DiskUsage>> usage = {};
 };
 struct EnvironmentFound {
   std::string peer;        ///< the id of one that has it; "": none

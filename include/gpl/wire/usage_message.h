@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "gpl/core/accounts.h"
-#include "gpl/core/feature_level.h"
+#include "gpl/core/added.h"
 #include "gpl/core/quota.h"
 
 /// The client messages for quotas and usage.
@@ -14,14 +14,12 @@ namespace gpl::wire {
 
 /// Only for administrators. Answered with Done or Refused.
 struct SetQuota {
-  static constexpr FeatureLevel added_in = 3;
   QuotaChange change;
 };
 
 /// Answered with UsageReport.
 struct AskUsage {
-  static constexpr FeatureLevel added_in = 3;
-  Since<5, std::optional<DayRange>> days = {};  ///< limits the hours in the report
+  Added<std::optional<DayRange>> days = {};  ///< limits the hours in the report
 };
 
 struct PersonUsage {
@@ -32,14 +30,13 @@ struct PersonUsage {
   std::uint64_t gpu_ms = 0;
   std::uint64_t cpu_ms = 0;
   std::uint64_t decayed_cost = 0;  ///< as in Account
-  Hint<5, GpuTime> gpu_time = {};
+  Added<GpuTime> gpu_time = {};
 };
 
 struct UsageReport {
-  static constexpr FeatureLevel added_in = 3;
   Quota defaults;
   std::vector<PersonUsage> people;             ///< by name
-  Hint<5, std::optional<Day>> first_day = {};  ///< set if the requested days have unrecorded usage
+  Added<std::optional<Day>> first_day = {};    ///< set if the requested days have unrecorded usage
 };
 
 }  // namespace gpl::wire

@@ -155,11 +155,10 @@ Result<std::string> cached_index_listing(const std::string& top, const std::stri
 /// Makes one in a new folder. After the first error nothing more is done.
 class GitCopyMaker {
  public:
-  /// With a `prefix`, the job runs in that subdirectory, and git's work tree is within `.git`.
-  GitCopyMaker(std::string top, const WorkTree& tree, std::string to, std::string prefix)
-      : top_(std::move(top)), tree_(tree), to_(std::move(to)), prefix_(std::move(prefix)) {}
+  GitCopyMaker(std::string top, const WorkTree& tree, std::string to)
+      : top_(std::move(top)), tree_(tree), to_(std::move(to)) {}
 
-  Status make(std::string_view index, bool has_stub) {
+  Status make(std::string_view index) {
     write(GitCopy::sign, "Made by gpl for a job: gpl-run(1), GIT.\n");
     for (const char* folder : {"/.git/refs", "/.git/objects/pack"})
       if (status_.ok()) status_ = posix::make_folders(to_ + folder, 0755);
@@ -182,9 +181,6 @@ class GitCopyMaker {
     there({"-c", "core.splitIndex=false", "update-index", "--force-write-index"});
     write(".git/info/exclude", "/.gpl/\n");
     configure(branch, can_find_renames);
-    if (!prefix_.empty()) write_stand_ins();
-    if (has_stub)
-      write(std::string(GitCopy::wrapper_directory) + "/git", GitCopy::wrapper_stub, 0755);
     return status_;
   }
 
@@ -353,15 +349,6 @@ class GitCopyMaker {
     if (!attributes.empty()) write(".git/info/attributes", attributes);
   }
 
-  void write_stand_ins() {
-    for (const WorkTree::Change& change : tree_.changes)
-      if (change.how[1] != '.' && change.how[1] != 'D')
-        write(".git/top/" + change.path + (change.path.ends_with('/') ? "file" : ""),
-              "This stands in for a file of the submitter's.\n");
-    if (status_.ok()) status_ = posix::make_folders(to_ + "/.git/top", 0755);
-    there({"config", "core.worktree", "top"});
-  }
-
   void configure(const std::string& branch, bool can_find_renames) {
     const auto set = [&](const std::string& key, const std::string& value) {
       there({"config", "--add", key, value});
@@ -389,7 +376,6 @@ class GitCopyMaker {
   std::string top_;
   const WorkTree& tree_;
   std::string to_;
-  std::string prefix_;
   bool has_all_originals_ = false;
   std::set<std::string> objects_;
   Status status_ = success();
@@ -400,20 +386,6 @@ bool has_own_rules(std::filesystem::path path) {
   while (path.has_relative_path())
     if (path = path.parent_path(); modified_ns(path / ".gplignore") != 0) return true;
   return false;
-}
-
-/// Changed files themselves, where they may travel.
-void replace_stand_ins(const WorkTree& tree, const std::string& top, std::vector<Entry>& entries) {
-  for (const WorkTree::Change& change : tree.changes) {
-    const auto entry = std::ranges::find(entries, ".git/top/" + change.path, &Entry::path);
-    struct stat file;
-    if (!change.travels || change.blobs.empty() || entry == entries.end() ||
-        ::lstat((top + change.path).c_str(), &file) != 0 || !S_ISREG(file.st_mode) ||
-        static_cast<std::size_t>(file.st_size) > most_blob_bytes)
-      continue;
-    *entry = entry_of(entry->path, file);
-    entry->source = top + change.path;
-  }
 }
 
 auto place_in(Selection& selection, const std::string& path) {
@@ -429,28 +401,26 @@ bool is_selected(Selection& selection, const std::string& path) {
 
 /// Decides how git checks each tracked file in the job. It must skip those that the job does not
 /// get.
-void match_index(WorkTree& tree, Selection& selection, const std::string& at,
-                 const std::string& prefix) {
+void match_index(WorkTree& tree, Selection& selection, const std::string& at) {
   std::map<std::string_view, const WorkTree::Change*> changes;
   for (const WorkTree::Change& change : tree.changes)
     if (change.how[1] != '.') changes[change.path] = &change;
   std::string path;
   auto file = selection.entries.begin();
   for (IndexEntry& entry : tree.index) {
-    const bool is_inside = entry.path.starts_with(prefix);
-    if (is_inside) path.assign(at).append(entry.path.substr(prefix.size()));
+    path.assign(at).append(entry.path);
     while (file != selection.entries.end() && file->path < path) ++file;
-    const bool is_checked = is_inside && !entry.is_assumed_unchanged &&
-                            file != selection.entries.end() && file->path == path;
+    const bool is_checked =
+        !entry.is_assumed_unchanged && file != selection.entries.end() && file->path == path;
     entry.is_staged_file =
         is_checked && file->type != EntryType::directory &&
         (entry.mode & S_IFMT) == (file->type == EntryType::file ? S_IFREG : S_IFLNK);
     if (const auto change = changes.find(entry.path); change != changes.end()) {
       entry.is_intent_to_add = change->second->how[1] == 'A' && entry.stage == 0;
-    } else if (entry.is_staged_file && prefix.empty()) {
+    } else if (entry.is_staged_file) {
       entry.clean_file = &*file;
     } else {
-      entry.is_assumed_unchanged = !is_checked || !prefix.empty() || entry.mode != submodule_mode;
+      entry.is_assumed_unchanged = !is_checked || entry.mode != submodule_mode;
     }
   }
 }
@@ -475,26 +445,9 @@ Status list_below(const std::string& root, const std::string& path, std::vector<
 
 }  // namespace
 
-// A git on the PATH may be the job's own wrapper, which calls this script again.
-const char* const GitCopy::wrapper_stub = R"sh(#!/bin/sh
-set -f
-IFS=: git=
-for directory in ${PATH##*mirror/bin:} $PATH; do
-  [ -f "$directory/git" ] && [ -x "$directory/git" ] && [ ! "$directory/git" -ef "$0" ] || continue
-  git=$directory/git
-  case $GPL_GIT_WRAPPED: in *":$git:"*) ;; *) break ;; esac
-done
-[ -n "$git" ] || { echo "git: command not found" >&2; exit 127; }
-export GPL_GIT_WRAPPED="$GPL_GIT_WRAPPED:$git"
-exec "$git" "$@"
-)sh";
-
-GitCopy::GitCopy(const std::string& folder, bool has_layout)
-    : top_(work_tree_above(folder).value_or("")) {
+GitCopy::GitCopy(const std::string& folder) : top_(work_tree_above(folder).value_or("")) {
   if (top_.empty()) return;
-  prefix_ = (folder + "/").substr(top_.size());
-  has_stub_ = !prefix_.empty();
-  if (has_layout) subdirectory_ = ancestor_of(std::exchange(prefix_, {}), 1);
+  subdirectory_ = ancestor_of((folder + "/").substr(top_.size()), 1);
   std::string common = top_ + ".git";
   if (modified_ns(common + "/config") == 0)
     common =
@@ -507,9 +460,8 @@ GitCopy::GitCopy(const std::string& folder, bool has_layout)
   for (std::filesystem::recursive_directory_iterator tag(common + "/refs/tags", none), end;
        tag != end; tag.increment(none))
     if (tag->is_directory(none)) key_ += std::to_string(modified_ns(tag->path()));
-  posix::Command command =
-      git_command(top_, {"status", "--porcelain=v2", "--branch", "-z", "--ignore-submodules=dirty",
-                         prefix_.empty() ? "-uno" : "-unormal"});
+  posix::Command command = git_command(
+      top_, {"status", "--porcelain=v2", "--branch", "-z", "--ignore-submodules=dirty", "-uno"});
   // Filters that the repository itself names are programs of whoever made it.
   const std::string lower = to_lower(settings);
   if (lower.empty() || lower.find("filter") != lower.npos || lower.find("include") != lower.npos ||
@@ -569,10 +521,8 @@ Result<bool> GitCopy::add_submodules(Selection& selection, const std::string& ca
                      top_, {"config", "-z", "-f", ".gitmodules", "--get-regexp", R"(\.path$)"})),
                  '\0')) {
     const std::string path = row.substr(row.find('\n') + 1);
-    if (!lies_in_a_folder(path) || !path.starts_with(prefix_) ||
-        !is_work_tree(AT_FDCWD, top_ + path + "/"))
-      continue;
-    const std::string place = at + path.substr(prefix_.size());
+    if (!lies_in_a_folder(path) || !is_work_tree(AT_FDCWD, top_ + path + "/")) continue;
+    const std::string place = at + path;
     if (!is_selected(selection, place) || place_in(selection, place)->type != EntryType::directory)
       continue;
     const Result<Head> head = GitCopy(top_ + path).add_to(selection, cache_folder, place + "/");
@@ -593,10 +543,10 @@ Result<GitCopy::Head> GitCopy::add_to(Selection& selection, const std::string& c
   if (!dirty_below.ok()) return dirty_below.error();
   head.is_dirty = head.is_dirty || dirty_below.value();
   for (WorkTree::Change& change : tree.changes) {
-    // Of what is gone, or outside of the folder, the selection cannot say whether it may.
-    const bool is_there = change.path.starts_with(prefix_) && modified_ns(top_ + change.path) != 0;
-    change.travels = is_there ? is_selected(selection, at + change.path.substr(prefix_.size()))
-                              : !has_own_rules(top_ + change.path);
+    // Of what is gone, the selection cannot say whether it may.
+    const bool is_there = modified_ns(top_ + change.path) != 0;
+    change.travels =
+        is_there ? is_selected(selection, at + change.path) : !has_own_rules(top_ + change.path);
     key_ += change.travels ? '+' : '-';
   }
   key_ += at + status();
@@ -604,18 +554,15 @@ Result<GitCopy::Head> GitCopy::add_to(Selection& selection, const std::string& c
   if (!listing.ok()) return listing.error();
   tree.is_submodule = !at.empty();
   tree.index = parse_index_listing(listing.value());
-  match_index(tree, selection, at, prefix_);
+  match_index(tree, selection, at);
   const std::string index = encode_index(tree.index, tree.commit.size() / 2);
-  const Result<std::string> kept =
-      cached_git_directory(cache_folder, (has_stub_ ? "stub" : "plain") + prefix_ + key_ + index,
-                           [&](const std::string& fresh) {
-                             return GitCopyMaker(top_, tree, fresh, prefix_).make(index, has_stub_);
-                           });
+  const Result<std::string> kept = cached_git_directory(
+      cache_folder, key_ + index,
+      [&](const std::string& fresh) { return GitCopyMaker(top_, tree, fresh).make(index); });
   if (!kept.ok()) return kept.error();
   std::vector<Entry> entries;
   if (Status listed = list_below(kept.value() + "/", ".git", entries); !listed.ok())
     return listed.error();
-  if (!prefix_.empty()) replace_stand_ins(tree, top_, entries);
   std::sort(entries.begin(), entries.end(),
             [](const Entry& a, const Entry& b) { return a.path < b.path; });
   for (Entry& entry : entries) entry.path.insert(0, at);

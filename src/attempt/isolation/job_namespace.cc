@@ -29,10 +29,8 @@ HelperConnection& helper_connection() {
 }
 
 Status reconnect_to_helper(posix::Fd& socket) {
-  for (const char* path : {helper::fallback_socket_path, helper::socket_path}) {
-    socket = posix::make_packet_socket();
-    if (posix::connect_unix(socket.get(), path)) return success();
-  }
+  socket = posix::make_packet_socket();
+  if (posix::connect_unix(socket.get(), helper::socket_path)) return success();
   const std::string reason = posix::errno_text(errno);
   socket.reset();
   return Error{Code::busy, "cannot connect to the root helper at " +

@@ -153,12 +153,11 @@ void Admission::admit(Queued::node_type entry) {
   }
   KeptAttempt& begun = *(deps_.attempts[fence] = std::move(run).value());
   begun.confine(*start.limits, *start.isolation);
-  // Earlier peers name only the submitter of a function. Unknown owners must not share a cache.
+  // Unknown owners must not share a cache.
   if (start.submitter != Submitter{}) begun.use_cache_of(start.submitter);
-  if (*start.may_record_output)
-    begun.allow_record([&journal = deps_.beginning.journal] {
-      return journal.make_room_for_output(max_packed_record_bytes);
-    });
+  begun.allow_record([&journal = deps_.beginning.journal] {
+    return journal.make_room_for_output(max_packed_record_bytes);
+  });
   begun.follow(entry.mapped().followed, 0, 0);
   if (!start.remark.empty()) begun.output().add_message(start.remark, deps_.site.loop.now());
   if (!prepare(fence, start)) unprepared_[fence] = entry.mapped().start;

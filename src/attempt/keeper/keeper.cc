@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "attempt/keeper/keeper_state.h"
-#include "gpl/config/folders.h"
+#include "gpl/attempt/keeper_files.h"
 #include "gpl/core/one_of.h"
 #include "gpl/net/listener.h"
 #include "gpl/posix/clock.h"
@@ -29,22 +29,11 @@
 #include "gpl/posix/spawn.h"
 #include "gpl/posix/this_process.h"
 #include "gpl/probe/machine.h"
-#include "gpl/wire/hello.h"
 
 namespace gpl::attempt {
 namespace {
 
 constexpr std::size_t most_execs = 64;
-
-Result<posix::Fd> take_lock(const std::string& state_folder) {
-  const std::string path = state_folder + "/keeper.lock";
-  posix::Fd lock(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
-  if (!lock.valid()) return posix::io_error("cannot open " + path);
-  if (::flock(lock.get(), LOCK_EX | LOCK_NB) == 0) return lock;
-  if (errno != EWOULDBLOCK) return posix::io_error("cannot lock " + path);
-  return Error{Code::busy, "another keeper is already running for state directory " + state_folder +
-                               " (it holds keeper.lock)"};
-}
 
 // The lock's file says which keeper was the last one that took over.
 Result<std::string> read_instance(int lock) {
@@ -68,10 +57,11 @@ void take_signals_over() {
   ::sigprocmask(SIG_SETMASK, &none, nullptr);
 }
 
-Result<KeeperBeginning> begin(const std::string& state_folder, int lock) {
-  Result<AttemptFolders> folders = AttemptFolders::open(state_folder);
+Result<KeeperBeginning> begin(const KeeperOptions& options, int lock) {
+  Result<AttemptFolders> folders = AttemptFolders::open(options.state_folder);
   if (!folders.ok()) return std::move(folders).error();
-  Result<KeeperJournal> journal = KeeperJournal::open(folders.value().descriptor());
+  Result<KeeperJournal> journal =
+      KeeperJournal::open(folders.value().descriptor(), options.generation);
   if (!journal.ok()) return std::move(journal).error();
   Result<std::unique_ptr<posix::Loop>> loop = posix::Loop::create();
   if (!loop.ok()) return std::move(loop).error();
@@ -81,7 +71,8 @@ Result<KeeperBeginning> begin(const std::string& state_folder, int lock) {
   const Result<std::string> before = read_instance(lock);
   if (!before.ok()) return before.error();
   // The file is not synced, so a power cut can empty it. The first keeper inherits no attempts.
-  const bool restarted = !before.value().starts_with(boot + " ");
+  // After a reboot, the first keeper is always of generation 0.
+  const bool restarted = options.generation == 0 && !before.value().starts_with(boot + " ");
   return KeeperBeginning{std::move(folders).value(), std::move(journal).value(),
                          std::move(loop).value(), instance, restarted};
 }
@@ -96,14 +87,15 @@ Status run_keeper(const KeeperOptions& options) {
     return posix::io_error("cannot resolve state directory " + own.state_folder);
   }
   own.state_folder = real.data();
-  Result<posix::Fd> lock = take_lock(own.state_folder);
+  // The peer holds the lock for a moment when it looks for keepers.
+  Result<posix::Fd> lock = lock_generation(own.state_folder, own.generation, milliseconds(20));
   if (!lock.ok()) return lock.error();
   posix::adopt_orphans();
   posix::enter_supervisor_cgroup({::geteuid(), ::getegid()});
   (void)!::chdir("/");  // not to keep a file system busy
   posix::set_process_title("gpl-keeper");
   take_signals_over();
-  Result<KeeperBeginning> beginning = begin(own.state_folder, lock.value().get());
+  Result<KeeperBeginning> beginning = begin(own, lock.value().get());
   if (!beginning.ok()) return beginning.error();
   const std::string instance = beginning.value().instance;
   Keeper keeper(own, std::move(beginning).value());
@@ -159,7 +151,7 @@ Status Keeper::run() {
       });
   if (!signals.ok()) return std::move(signals).error();
   signals_.emplace(std::move(signals).value());
-  Result<std::string> path = config::socket_path(options_.state_folder, "keeper.sock");
+  Result<std::string> path = keeper_socket_path(options_.state_folder, options_.generation);
   if (!path.ok()) return std::move(path).error();
   Result<net::Listener> listener = net::Listener::listen_unix(
       loop_, path.value(), 0600,
@@ -232,6 +224,7 @@ void Keeper::step() {
   const bool copies_go_on = copies_.step();
   step_attempts();
   const bool is_marked = ends_.step();
+  if (recovery_ && ends_.can_recover()) recover(*std::exchange(recovery_, std::nullopt));
   // A keeper that is about to exit will not see the peer's acknowledgement.
   sync_.step(!peer_ || ending_);
   if (is_marked)
@@ -349,7 +342,23 @@ void Keeper::accept(posix::Fd socket) {
       KeeperLink::open(loop_, std::move(socket), [this] { stir(); });
   if (!link.ok()) return;
   newcomer_ = std::move(link).value();
-  newcomer_->send(wire::own_keeper_hello(options_.version, beginning_.instance));
+  newcomer_->send(hello());
+}
+
+wire::KeeperHello Keeper::hello() const {
+  return {.version = options_.version, .instance = beginning_.instance};
+}
+
+void Keeper::recover(const wire::to_keeper::Recover& request) {
+  // This happens once for each upgrade, and the peer waits for it.
+  const posix::SyncRule rule(posix::SyncRule::Syncs::allowed);
+  if (const Status recovered = ends_.recover(request); !recovered.ok()) {
+    tell(wire::from_keeper::KeeperNote{"cannot take over the attempts of an earlier keeper: " +
+                                       recovered.error().message});
+    return peer_->drop();
+  }
+  tell(hello());
+  tell_all();
 }
 
 void Keeper::step_links() {
@@ -366,7 +375,7 @@ void Keeper::step_links() {
     return;
   }
   // Its first message is a hello: the link sees to that.
-  if (!wire::common_level(std::get<wire::KeeperHello>(messages.front()))) {
+  if (!std::get<wire::KeeperHello>(messages.front()).is_compatible()) {
     newcomer_.reset();
     return;
   }
@@ -380,6 +389,7 @@ void Keeper::step_links() {
 
 void Keeper::hang_up() {
   peer_.reset();
+  recovery_.reset();
   shuts_down_with_peer_ = false;
   peer_expected_until_ = Moment{posix::boot_clock().since_epoch_ms} + options_.peer_comes_back;
   watched_.clear();
@@ -477,6 +487,11 @@ void Keeper::obey(const wire::PeerToKeeper& message) {
                    tell(run != nullptr
                             ? run->find_own_listener(said.port)
                             : wire::from_keeper::ListenerFound{said, "the job is not running"});
+                 },
+                 [&](const to::Recover& said) {
+                   watched_.clear();
+                   admission_.drop_queued();
+                   recovery_ = said;
                  },
                  [&](const to::ShutDown&) {
                    shuts_down_with_peer_ = true;

@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "gpl/attempt/keeper_files.h"
 #include "gpl/core/bytes.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
@@ -27,8 +28,7 @@ constexpr std::size_t exit_bytes = 4096;  // of an attempt, reserved: more than 
 /// Reached only while the peer cannot store records.
 constexpr std::size_t max_journaled_bytes = std::size_t{8} << 20U;
 constexpr std::ptrdiff_t most_marks = 1024;
-constexpr const char* journal_file = "exits";
-constexpr const char* draft_file = "exits.part";
+constexpr const char* draft_suffix = ".part";
 
 enum Kind : char {
   ended = 'E',
@@ -112,7 +112,7 @@ void replay(std::string_view payload, Replayed& all) {
     if (auto exit = exit_of(payload)) {
       const Fence attempt = exit->ended.fence;
       content.discarded.erase(attempt);
-      if (auto output = all.outputs.extract(attempt))
+      if (auto output = all.outputs.extract(attempt); output && exit->recorded)
         exit->output = std::move(output.mapped());
       else if (exit->recorded)  // it may have been foreseen
         exit->output = std::move(content.exits[attempt].output);
@@ -153,58 +153,112 @@ Replayed replay_all(std::string_view bytes, const std::string& boot) {
   return all;
 }
 
+/// False if the file is cut short, or goes on behind its last whole frame.
+bool is_undamaged(std::string_view bytes, const Replayed& all) {
+  return bytes.size() % JournalFile::size_step == 0 &&
+         bytes.find_first_not_of('\0', all.end) == std::string_view::npos;
+}
+
+bool has_other_journal(int attempts, std::uint32_t own) {
+  for (std::uint32_t generation = 0; generation < max_generations; ++generation)
+    if (generation != own && ::faccessat(attempts, journal_name(generation).c_str(), F_OK, 0) == 0)
+      return true;
+  return false;
+}
+
 }  // namespace
 
 Result<std::map<Fence, OutputRecord>> read_journaled_records(const std::string& attempts) {
-  const Result<std::string> bytes =
-      posix::read_file_at(AT_FDCWD, attempts + "/" + journal_file, most_journal_bytes);
-  if (!bytes.ok() && bytes.error().code != Code::not_found) return bytes.error();
-  const Replayed all = bytes.ok() ? replay_all(bytes.value(), "") : Replayed();
   std::map<Fence, OutputRecord> records;
-  for (const auto& [fence, exit] : all.content.exits)
-    if (exit.recorded && !exit.output.empty())
-      if (auto record = OutputRecord::unpack(exit.output))
+  for (std::uint32_t generation = 0; generation < max_generations; ++generation) {
+    const Result<std::string> bytes = posix::read_file_at(
+        AT_FDCWD, attempts + "/" + journal_name(generation), most_journal_bytes);
+    if (!bytes.ok() && bytes.error().code != Code::not_found) return bytes.error();
+    const Replayed all = bytes.ok() ? replay_all(bytes.value(), "") : Replayed();
+    for (const auto& [fence, exit] : all.content.exits)
+      if (auto record = exit.output.empty() ? std::nullopt : OutputRecord::unpack(exit.output))
         records.emplace(fence, *std::move(record));
+  }
   return records;
 }
 
-KeeperJournal::KeeperJournal(int attempts) : attempts_(attempts), boot_(probe::boot_id()) {}
+KeeperJournal::KeeperJournal(int attempts, std::uint32_t generation)
+    : attempts_(attempts),
+      name_(journal_name(generation)),
+      draft_name_(name_ + draft_suffix),
+      boot_(probe::boot_id()) {}
 
-Result<KeeperJournal> KeeperJournal::open(int attempts) {
-  KeeperJournal journal(attempts);
-  const Result<std::string> bytes = posix::read_file_at(attempts, journal_file, most_journal_bytes);
+Result<KeeperJournal> KeeperJournal::open(int attempts, std::uint32_t generation) {
+  KeeperJournal journal(attempts, generation);
+  const Result<std::string> bytes =
+      posix::read_file_at(attempts, journal.name_, most_journal_bytes);
   // One that cannot be read now may be read by the next keeper: nothing is written over it.
   if (!bytes.ok() && bytes.error().code != Code::not_found) return bytes.error();
   if (bytes.ok()) journal.load(bytes.value());
   if (!journal.stale_) return journal;
-  if (Status written = journal.keep({}); !written.ok()) return std::move(written).error();
-  return journal;
+  Status written = journal.keep({});
+  // Earlier keepers' attempts must be controlled and discarded on a full disk too. An empty file
+  // announces this generation, and the journal is written before an attempt starts.
+  if (written.ok() || (has_other_journal(attempts, generation) &&
+                       posix::Fd(::openat(attempts, journal.name_.c_str(),
+                                          O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600))
+                           .valid()))
+    return journal;
+  return std::move(written).error();
+}
+
+void KeeperJournal::add(const Content& content) {
+  for (const auto& [fence, exit] : content.exits) {
+    kept_.insert_or_assign(fence, Kept{payload_of(exit), exit.acknowledged});
+    keep_output(fence, exit.output);
+  }
 }
 
 void KeeperJournal::load(std::string_view bytes) {
   Replayed all = replay_all(bytes, boot_);
-  for (const auto& [fence, exit] : all.content.exits) {
-    kept_.emplace(fence, Kept{payload_of(exit), exit.acknowledged});
-    keep_output(fence, exit.output);
-  }
+  add(all.content);
   marks_ = std::move(all.marks);
   content_ = std::move(all.content);
-  file_ = {posix::Fd(::openat(attempts_, journal_file, O_WRONLY | O_CLOEXEC | O_NOFOLLOW)),
+  file_ = {posix::Fd(::openat(attempts_, name_.c_str(), O_WRONLY | O_CLOEXEC | O_NOFOLLOW)),
            all.checksum, all.end, bytes.size()};
   // The keeper before may have been killed before its last frames, or the name, were synced.
   stale_ = file_.end == 0 || !file_.descriptor.valid() ||
            !posix::sync_data(file_.descriptor.get()) || !posix::sync_file(attempts_);
   // A record without its exit must not be taken for the output of a later exit.
   if (!all.outputs.empty()) has_grown_ = true;
-  if (file_.size % JournalFile::size_step == 0 &&
-      bytes.find_first_not_of('\0', file_.end) == bytes.npos)
-    return;
+  if (is_undamaged(bytes, all)) return;
+  has_lost_marks_ = true;
   // Not synced: until it is on disk the damage is to be seen there.
   if (!std::exchange(marks_, {}).empty()) note({std::string(1, Kind::unmarked)});
   behind_ = true;
 }
 
 KeeperJournal::Content KeeperJournal::take_content() { return std::exchange(content_, {}); }
+
+Result<KeeperJournal::Content> KeeperJournal::adopt(
+    std::uint32_t generation, const std::function<bool(const Fence&)>& is_known) {
+  const Result<std::string> bytes =
+      posix::read_file_at(attempts_, journal_name(generation), most_journal_bytes);
+  if (!bytes.ok() && bytes.error().code == Code::not_found) return Content();
+  if (!bytes.ok()) return bytes.error();
+  Replayed all = replay_all(bytes.value(), boot_);
+  std::erase_if(all.content.exits, [&](const auto& each) { return is_known(each.first); });
+  add(all.content);
+  for (const auto& [placing, mark] : all.marks) marks_[placing] = std::max(marks_[placing], mark);
+  // A damaged journal may have had a higher watermark for any assignment.
+  has_lost_marks_ = has_lost_marks_ || !is_undamaged(bytes.value(), all);
+  if (has_lost_marks_) marks_.clear();
+  behind_ = true;
+  return std::move(all.content);
+}
+
+Status KeeperJournal::remove_adopted(const std::vector<std::uint32_t>& generations) {
+  if (Status written = finish_commit(write_draft()); !written.ok()) return written;
+  for (const std::uint32_t generation : generations)
+    for (const char* suffix : {draft_suffix, ""})
+      ::unlinkat(attempts_, (journal_name(generation) + suffix).c_str(), 0);
+  return perform_sync(attempts_, {SyncRequest::Kind::directory, {"."}}).status;
+}
 
 Status KeeperJournal::reserve(std::size_t attempts) {
   reserved_ = attempts * exit_bytes;
@@ -271,9 +325,9 @@ Status KeeperJournal::commit(const std::vector<Exit>& exits, const std::vector<F
 std::optional<SyncRequest> KeeperJournal::pending_sync() const {
   switch (phase_) {
     case Phase::appended:
-      return SyncRequest{SyncRequest::Kind::data, {journal_file}};
+      return SyncRequest{SyncRequest::Kind::data, {name_}};
     case Phase::drafted:
-      return SyncRequest{SyncRequest::Kind::data, {draft_file}};
+      return SyncRequest{SyncRequest::Kind::data, {draft_name_}};
     case Phase::renamed:
       return SyncRequest{SyncRequest::Kind::directory, {"."}};
     case Phase::idle:
@@ -291,12 +345,15 @@ Status KeeperJournal::synced(Status result) {
   draft_.reset();
   if (result.ok()) return result;
   behind_ = true;
-  ::unlinkat(attempts_, draft_file, 0);
+  ::unlinkat(attempts_, draft_name_.c_str(), 0);
   return result;
 }
 
 Status KeeperJournal::keep(const std::vector<Exit>& exits, const std::vector<Fence>& marks) {
-  Status status = commit(exits, marks);
+  return finish_commit(commit(exits, marks));
+}
+
+Status KeeperJournal::finish_commit(Status status) {
   while (const std::optional<SyncRequest> request = pending_sync())
     status = synced(perform_sync(attempts_, *request).status);
   return status;
@@ -366,13 +423,13 @@ Status KeeperJournal::write_draft() {
   constexpr std::size_t step = JournalFile::size_step;
   const std::size_t end = bytes.size();
   bytes.resize((std::max(least_size, 2 * end + reserved_) + step - 1) / step * step);
-  posix::Fd draft(
-      ::openat(attempts_, draft_file, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600));
-  if (!draft.valid()) return posix::io_error(std::string("cannot create ") + draft_file);
+  posix::Fd draft(::openat(attempts_, draft_name_.c_str(),
+                           O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600));
+  if (!draft.valid()) return posix::io_error("cannot create " + draft_name_);
   ::fchmod(draft.get(), 0600);  // whatever the umask says
   if (const Status written = posix::write_all(draft.get(), bytes); !written.ok()) {
-    ::unlinkat(attempts_, draft_file, 0);
-    return Error{written.error().code, std::string(journal_file) + ": " + written.error().message};
+    ::unlinkat(attempts_, draft_name_.c_str(), 0);
+    return Error{written.error().code, name_ + ": " + written.error().message};
   }
   draft_ = JournalFile{std::move(draft), checksum, end, bytes.size()};
   phase_ = Phase::drafted;
@@ -383,7 +440,7 @@ Status KeeperJournal::write_draft() {
 /// The sync process does not rename: it may outlive this keeper, and meet the next one's draft.
 Status KeeperJournal::install_draft() {
   if (!draft_) return Error{Code::io, "cannot write the journal of attempt outcomes"};
-  if (::renameat(attempts_, draft_file, attempts_, journal_file) != 0)
+  if (::renameat(attempts_, draft_name_.c_str(), attempts_, name_.c_str()) != 0)
     return posix::io_error("cannot replace the journal of attempt outcomes");
   file_ = std::move(*draft_);
   marks_.erase(marks_.begin(), std::prev(marks_.end(), std::min(std::ssize(marks_), most_marks)));

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -19,8 +20,9 @@
 
 namespace gpl::attempt {
 
-/// How attempts ended, in the file STATE/attempts/exits. It is written ahead of its use, so that an
-/// exit is on disk after one write and one fdatasync, also when the disk is full.
+/// How attempts ended, in the file STATE/attempts/exits (see `journal_name`). It is written ahead
+/// of its use, so that an exit is on disk after one write and one fdatasync, also when the disk is
+/// full.
 ///
 ///   "gplexit1"  8 bytes
 ///   seed        8 bytes, little endian: of the first frame; drawn at random
@@ -30,9 +32,9 @@ namespace gpl::attempt {
 ///     'F'  a boot ID, a NUL and an 'E' payload: an exit whose output may not be synced yet. It
 ///          counts only during that boot
 ///     'R'  the sizes of stdout and stderr (8 bytes each) and an 'E' or 'N' payload: an exit whose
-///          output is a record (level 5)
+///          output is a record
 ///     'O'  epoch, attempt, task (8 bytes each) and the packed record of an 'R' that follows, until
-///          the peer has stored it. Before an 'E', it is from gpl 0.3.0 (journaled_output.h)
+///          the peer has stored it. It is ignored before any other exit
 ///     'A'  epoch, attempt, task (8 bytes each): the leader has taken the outcome
 ///     'D'  epoch, attempt, task: the attempt is discarded
 ///     'M'  epoch, attempt, task: the mark of a placing (HeldAttempts)
@@ -68,9 +70,16 @@ class KeeperJournal {
 
   /// In the open folder `attempts`, which outlives this. What cannot be read is as if it was not
   /// there. Code::io when there is no file, and none can be made.
-  static Result<KeeperJournal> open(int attempts);
+  static Result<KeeperJournal> open(int attempts, std::uint32_t generation = 0);
   /// What it began with.
   Content take_content();
+  /// Adds the marks and exits of another generation in memory, and returns its content. Exits for
+  /// which `is_known` holds are left out.
+  Result<Content> adopt(std::uint32_t generation,
+                        const std::function<bool(const Fence&)>& is_known);
+  /// Rewrites the file, syncing in the calling thread, and then deletes the adopted journals.
+  /// Requires that no sync is pending.
+  Status remove_adopted(const std::vector<std::uint32_t>& generations);
 
   /// Room for the exits of so many attempts is kept from now on. Code::io when there is no space.
   Status reserve(std::size_t attempts);
@@ -110,7 +119,9 @@ class KeeperJournal {
   };
   enum class Phase { idle, appended, drafted, renamed };
 
-  explicit KeeperJournal(int attempts);
+  KeeperJournal(int attempts, std::uint32_t generation);
+  void add(const Content& content);
+  Status finish_commit(Status status);
   void load(std::string_view bytes);
   void keep_output(const Fence& attempt, const std::string& output);
   bool note(const std::vector<std::string_view>& payloads);
@@ -118,6 +129,8 @@ class KeeperJournal {
   Status install_draft();
 
   int attempts_;
+  std::string name_;
+  std::string draft_name_;
   std::string boot_;
   JournalFile file_;
   std::optional<JournalFile> draft_;  ///< exits.part; it gets the same notes until it is renamed
@@ -131,6 +144,7 @@ class KeeperJournal {
   std::size_t tidied_at_ = 0;
   bool has_dropped_output_ = true;  ///< in the file, possibly
   bool has_grown_ = false;          ///< in place of a rewrite, which the next commit makes up for
+  bool has_lost_marks_ = false;     ///< this journal or an adopted one was damaged
   bool behind_ = false;             ///< something was not noted, for want of room
   bool stale_ = true;               ///< the file is out of date, and is rewritten before any append
 };

@@ -4,7 +4,6 @@
 
 #include "gpl/wire/codec.h"
 #include "gpl/wire/frame.h"
-#include "gpl/wire/hello.h"
 
 namespace gpl::attempt {
 
@@ -25,11 +24,10 @@ Result<std::unique_ptr<KeeperLink>> KeeperLink::open(posix::Loop& loop, posix::F
 }
 
 void KeeperLink::send(const wire::KeeperToPeer& message) {
-  Result<std::string> payload = wire::encode_reply(message, level_);
+  std::string payload = wire::encode(message);
   // A peer that is told less than there is has to connect anew.
-  if (!payload.ok() || payload.value().size() > wire::frame_limit_bytes)
-    return connection_->close();
-  connection_->send(std::move(payload).value());
+  if (payload.size() > wire::frame_limit_bytes) return connection_->close();
+  connection_->send(std::move(payload));
 }
 
 std::vector<wire::PeerToKeeper> KeeperLink::take_messages() { return std::exchange(messages_, {}); }
@@ -39,10 +37,7 @@ void KeeperLink::take(std::string_view payload) {
   if (!message.ok()) return connection_->close();
   const bool is_hello = std::holds_alternative<wire::KeeperHello>(message.value());
   if (is_hello == hello_came_) return connection_->close();
-  if (is_hello) {
-    connection_->set_frame_limit(wire::frame_limit_bytes);
-    level_ = wire::common_level(std::get<wire::KeeperHello>(message.value())).value_or(level_);
-  }
+  if (is_hello) connection_->set_frame_limit(wire::frame_limit_bytes);
   hello_came_ = true;
   messages_.push_back(std::move(message).value());
   stir_();

@@ -37,7 +37,6 @@ class KeeperLink {
   std::function<void()> stir_;
   std::vector<wire::PeerToKeeper> messages_;
   bool hello_came_ = false;
-  FeatureLevel level_ = first_feature_level;  ///< agreed with the peer
   bool broken_ = false;
   std::optional<net::Connection> connection_;
 };

@@ -68,6 +68,8 @@ class Keeper {
 
   // The peer.
   void accept(posix::Fd socket);
+  wire::KeeperHello hello() const;
+  void recover(const wire::to_keeper::Recover& request);
   void step_links();
   void tell_all();
   void tell(const wire::KeeperToPeer& message);
@@ -110,6 +112,7 @@ class Keeper {
   std::unique_ptr<KeeperLink> peer_;
   std::unique_ptr<KeeperLink> newcomer_;  ///< has yet to say hello
   Moment peer_expected_until_;            ///< while there is none
+  std::optional<wire::to_keeper::Recover> recovery_;  ///< waits for the journal to be idle
   std::map<Fence, Watched> watched_;
   std::map<Fence, std::uint64_t> input_told_;
   bool retiring_ = false;

@@ -1,19 +1,22 @@
 #include <unistd.h>
 
+#include <algorithm>
+#include <cstdio>
 #include <utility>
 
 #include "attempt/attempt_mounts.h"
-#include "attempt/keeper/journaled_output.h"
 #include "attempt/keeper/kept_ends.h"
 #include "attempt/keeper/recovered_files.h"
 #include "attempt/keeper/surviving_processes.h"
 #include "attempt/mount_point.h"
+#include "gpl/attempt/keeper_files.h"
 #include "gpl/attempt/lent_work.h"
 #include "gpl/attempt/loss_reason.h"
 #include "gpl/attempt/temp_folder.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/machine_info.h"
 #include "gpl/posix/process_info.h"
+#include "gpl/posix/random.h"
 
 namespace gpl::attempt {
 namespace {
@@ -54,10 +57,50 @@ AttemptTrace read_settled_trace(const AttemptFolder& folder, Moment deadline) {
 Status KeptEnds::take_over() {
   // The keeper is still small, and a job may later use up the limit on processes.
   (void)syncs_.start();
-  remove_leftovers();
-  former_interpreters_ = list_interpreters(keeper_.beginning.folders);
-  retire_interpreters(former_interpreters_, keeper_.beginning.folders, keeper_.removal);
-  return restore();
+  const std::vector<std::uint32_t> others = other_generations();
+  const bool is_alone = std::ranges::none_of(others, [&](std::uint32_t generation) {
+    return is_generation_locked(keeper_.site.options.state_folder, generation);
+  });
+  if (is_alone) remove_leftovers(false);
+  const Status restored = restore_exits(keeper_.beginning.journal.take_content());
+  return restored.ok() && is_alone ? recover_attempts({others, {}}) : restored;
+}
+
+Status KeptEnds::recover(const wire::to_keeper::Recover& request) {
+  began_at_ = keeper_.beginning.loop->now();
+  if (other_generations() == request.generations) remove_leftovers(true);
+  return recover_attempts(request);
+}
+
+Status KeptEnds::recover_attempts(const wire::to_keeper::Recover& request) {
+  KeeperJournal& journal = keeper_.beginning.journal;
+  const std::set<Fence> foreign(request.foreign.begin(), request.foreign.end());
+  const auto is_known = [&](const Fence& fence) {
+    return foreign.contains(fence) || find(fence) != nullptr || has(fence);
+  };
+  std::vector<posix::Fd> locks;
+  for (const std::uint32_t generation : request.generations) {
+    Result<posix::Fd> lock =
+        lock_generation(keeper_.site.options.state_folder, generation, seconds(1));
+    if (!lock.ok()) return lock.error();
+    locks.push_back(std::move(lock).value());
+    Result<KeeperJournal::Content> content = journal.adopt(generation, is_known);
+    if (!content.ok()) return content.error();
+    if (Status restored = restore_exits(std::move(content).value()); !restored.ok())
+      return restored;
+  }
+  if (Status restored = restore_directories(is_known); !restored.ok()) return restored;
+  if (locks.empty()) return success();
+  // On a full disk the adopted journals stay, and are adopted again later.
+  if (const Status removed = journal.remove_adopted(request.generations); !removed.ok())
+    keeper_.tell(wire::from_keeper::KeeperNote{removed.error().message});
+  return success();
+}
+
+std::vector<std::uint32_t> KeptEnds::other_generations() const {
+  std::vector<std::uint32_t> generations = list_generations(keeper_.site.options.state_folder);
+  std::erase(generations, keeper_.site.options.generation);
+  return generations;
 }
 
 bool KeptEnds::step() {
@@ -88,31 +131,36 @@ std::optional<Moment> KeptEnds::wake_at(Moment now) const {
   return wake;
 }
 
-Status KeptEnds::restore() {
-  KeeperJournal::Content known = keeper_.beginning.journal.take_content();
+Status KeptEnds::restore_exits(KeeperJournal::Content content) {
+  discarded_.merge(content.discarded);
   SyncRequest unsynced{SyncRequest::Kind::attempts, {}};
-  for (const auto& [fence, exit] : known.exits) {
+  for (const auto& [fence, exit] : content.exits) {
     if (Status found = restore_ended(exit); !found.ok()) return found;
     // Its exit may have been written ahead of its output.
-    if (!exit.acknowledged && !exit.left_nothing && !exit.recorded && exit.output.empty() &&
-        !keeper_.beginning.restarted)
+    if (!exit.acknowledged && !exit.left_nothing && !exit.recorded && !keeper_.beginning.restarted)
       unsynced.paths.push_back(AttemptFolder::name_of(fence));
   }
   if (!unsynced.paths.empty()) (void)perform_sync(keeper_.beginning.folders.descriptor(), unsynced);
+  return success();
+}
+
+Status KeptEnds::restore_directories(const std::function<bool(const Fence&)>& is_known) {
   const Result<std::vector<Fence>> fences = keeper_.beginning.folders.list();
   if (!fences.ok()) return fences.error();
   const Moment guards_deadline = clocks_now().now + late_guard_patience;
   for (const Fence& fence : fences.value()) {
-    if (known.discarded.contains(fence)) {
+    if (is_known(fence)) continue;
+    if (discarded_.contains(fence)) {
       // An attempt that left nothing keeps its directory and its TMPDIR for reuse, even after it is
       // discarded.
       if (const auto folder = keeper_.beginning.folders.open_existing(fence); folder.ok())
         keeper_.removal.remove_temp_folder(folder.value().read_trace().temp_folder);
       discard(fence);
-    } else if (!kept_.contains(fence)) {
-      if (Status found = restore(fence, guards_deadline); !found.ok()) return found;
+    } else if (Status found = restore(fence, guards_deadline); !found.ok()) {
+      return found;
     }
   }
+  discarded_.clear();
   return success();
 }
 
@@ -122,7 +170,7 @@ Status KeptEnds::restore_ended(const KeeperJournal::Exit& exit) {
   Result<AttemptFolder> folder = keeper_.beginning.folders.open_existing(fence);
   if (!folder.ok() && folder.error().code != Code::not_found) return std::move(folder).error();
   if (!folder.ok() && !exit.left_nothing) {
-    if (exit.acknowledged && !exit.recorded && exit.output.empty()) {
+    if (exit.acknowledged && !exit.recorded) {
       keeper_.beginning.journal.discarded(fence);
       return success();
     }
@@ -131,8 +179,6 @@ Status KeptEnds::restore_ended(const KeeperJournal::Exit& exit) {
   StreamSizes sizes{};
   if (exit.recorded)
     sizes = *exit.recorded;
-  else if (!exit.output.empty())
-    sizes = restore_journaled_files(folder.ok() ? folder.value().descriptor() : -1, exit.output);
   else if (folder.ok() && !exit.left_nothing)
     sizes = {folder.value().output_bytes("stdout"), folder.value().output_bytes("stderr")};
   Kept& kept = kept_[fence] = {exit, sizes[0], sizes[1]};
@@ -452,12 +498,27 @@ void KeptEnds::step_inherited() {
 }
 
 /// The keeper before may have been killed between an attempt's end and the removal of its TMPDIR.
-void KeptEnds::remove_leftovers() {
-  for (std::string& name : keeper_.beginning.folders.leftovers()) {
-    const auto folder = AttemptFolder::open(keeper_.beginning.folders.path_of(name));
+/// Requires that no other keeper runs. With `spares_locked`, this one's own directories stay.
+void KeptEnds::remove_leftovers(bool spares_locked) {
+  const AttemptFolders& folders = keeper_.beginning.folders;
+  const auto is_own = [&](const std::string& path) {
+    const auto folder = AttemptFolder::open(path);
+    return spares_locked && folder.ok() && !folder.value().try_lock();
+  };
+  for (const std::string& name : folders.leftovers()) {
+    if (is_own(folders.path_of(name))) continue;
+    const auto folder = AttemptFolder::open(folders.path_of(name));
     if (folder.ok()) keeper_.removal.remove_temp_folder(folder.value().read_trace().temp_folder);
-    keeper_.removal.remove_tree(keeper_.beginning.folders.descriptor(), std::move(name));
+    // An earlier removal may still free the name, for a spare directory that must not be deleted.
+    const std::string unique = name + "-" + std::to_string(posix::some_number() % 1'000'000);
+    const bool is_renamed = spares_locked && ::renameat(folders.descriptor(), name.c_str(),
+                                                        folders.descriptor(), unique.c_str()) == 0;
+    if (is_renamed || !spares_locked)
+      keeper_.removal.remove_tree(folders.descriptor(), is_renamed ? unique : name);
   }
+  former_interpreters_ = list_interpreters(folders);
+  std::erase_if(former_interpreters_, is_own);
+  retire_interpreters(former_interpreters_, folders, keeper_.removal);
 }
 
 void KeptEnds::tell_all() const {

@@ -49,8 +49,14 @@ class KeptEnds {
         began_at_(keeper_.beginning.loop->now()),
         syncs_(keeper_.site, keeper_.beginning.folders.descriptor()) {}
 
-  /// What the keeper before has left.
+  /// Restores this generation's outcomes. If no other keeper runs, it also recovers all else that
+  /// earlier keepers have left. Otherwise that waits for `recover`.
   Status take_over();
+  /// Syncs in the calling thread, and requires `can_recover`. It may be repeated after an error.
+  Status recover(const wire::to_keeper::Recover& request);
+  bool can_recover() const {
+    return !syncs_.is_busy() && !batch_ && !keeper_.beginning.journal.pending_sync();
+  }
   void has_ended(JobId job, const Fence& fence, Outcome outcome, bool others_follow);
   /// Syncs the outcomes that wait for their batch.
   void hurry();
@@ -116,7 +122,10 @@ class KeptEnds {
 
   Status restore(const Fence& fence, Moment guards_deadline);
   Status restore_ended(const KeeperJournal::Exit& exit);
-  Status restore();
+  Status recover_attempts(const wire::to_keeper::Recover& request);
+  Status restore_exits(KeeperJournal::Content content);
+  Status restore_directories(const std::function<bool(const Fence&)>& is_known);
+  std::vector<std::uint32_t> other_generations() const;
   void start_batch();
   void continue_batch();
   void finish_batch(const Status& status);
@@ -131,7 +140,7 @@ class KeptEnds {
   wire::from_keeper::Ended message_of(const KeeperJournal::Exit& exit) const;
   void tell_ended(const Fence& fence);
   void step_inherited();
-  void remove_leftovers();
+  void remove_leftovers(bool spares_locked);
   KeptAttempt* find(const Fence& fence) const;
 
   Around keeper_;
@@ -142,6 +151,7 @@ class KeptEnds {
   std::optional<Batch> batch_;
   bool has_finished_batch_ = false;  ///< in the last step
   std::map<Fence, Inherited> inherited_;
+  std::set<Fence> discarded_;  ///< by earlier keepers; until their directories are restored
   std::set<std::string> former_interpreters_;  ///< the directories of earlier keepers' ones
   std::map<Fence, Kept> kept_;
   std::map<Fence, wire::from_keeper::FinalUsage> usage_;  ///< until the end is first reported

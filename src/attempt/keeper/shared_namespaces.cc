@@ -47,9 +47,7 @@ Result<std::shared_ptr<JobNamespace>> SharedNamespaces::find(const AttemptRun& r
     entry = entries_.end();
   }
   if (entry == entries_.end()) {
-    // A peer of level 3 sends no owner. The name of a reserved account serves as one.
-    auto space = JobNamespace::open(
-        isolation.owner->empty() ? isolation.account.name : *isolation.owner, hidden);
+    auto space = JobNamespace::open(*isolation.owner, hidden);
     if (!space.ok()) return space;
     entry = entries_.try_emplace(key, Entry{space.value(), site_.loop.now(), {}}).first;
     entry->second.opening =

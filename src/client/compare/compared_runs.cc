@@ -121,9 +121,6 @@ void RunCollector::start(const std::vector<ChosenJob>& jobs) {
 Status RunCollector::plan(const std::vector<ChosenJob>& jobs) {
   if (Status valid = views::validate_metrics_pattern(stored_path(metrics_)); !valid.ok())
     return valid;
-  if (session_.level() < wire::AskTasks::added_in)
-    return Error{Code::unsupported, "the peer runs gpl " + session_.peer_version() +
-                                        ", which cannot compare jobs. Upgrade it to " GPL_VERSION};
   const std::uint64_t limit = points_ > 0 ? max_curves : max_runs;
   std::map<JobId, std::shared_ptr<const wire::JobSummary>> summaries;
   std::set<std::pair<JobId, TaskId>> selected;

@@ -505,7 +505,6 @@ std::vector<wire::ForgetFiles> JobFiles::take_reports(wire::FileUse use) {
   std::vector<wire::ForgetFiles> reports;
   std::ranges::stable_sort(downloaded_, {}, &Downloaded::attempt);
   for (Downloaded& file : std::exchange(downloaded_, {})) {
-    // A peer of gpl 0.1.0 knows no other use than delivery.
     if (only_fetched && !file.has_manifest) continue;
     if (reports.empty() || reports.back().task != file.task ||
         *reports.back().attempt != file.attempt ||

@@ -43,9 +43,7 @@ void PieceDownload::send(Request& request) {
 }
 
 void PieceDownload::request_ahead() {
-  // A peer below level 4 disconnects when too many of its responses wait.
-  const std::uint64_t window = session_.level() >= 4 ? piece_window_bytes : piece_window_bytes / 4;
-  while (next_file_ < files_.size() && ahead_bytes_ < window && !interrupted_) {
+  while (next_file_ < files_.size() && ahead_bytes_ < piece_window_bytes && !interrupted_) {
     const WantedFile& file = files_[next_file_];
     const std::uint64_t bytes = file.listed->size_bytes - file.offset;
     const auto size = static_cast<std::uint32_t>(

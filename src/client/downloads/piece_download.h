@@ -15,7 +15,7 @@
 
 namespace gpl::client {
 
-/// Downloads files that have no manifest: those that gpl 0.1.0 stored or serves, and those that a
+/// Downloads files that have no manifest: those that were stored without one, and those that a
 /// running task may still be writing. It requests pieces ahead, also those of the next files.
 class PieceDownload {
  public:

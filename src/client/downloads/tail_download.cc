@@ -78,9 +78,7 @@ class PrefixChecks {
           open_bytes_ -= size;
           const auto* piece = std::get_if<wire::FilePiece>(&response);
           const auto own = artifact::read_exactly(file.local.descriptor(), offset, size);
-          // An older worker sends the data itself.
-          if (piece == nullptr || !own ||
-              (*own != piece->data && artifact::digest_of(*own).bytes() != *piece->digest))
+          if (piece == nullptr || !own || artifact::digest_of(*own).bytes() != *piece->digest)
             file.is_prefix = false;
         }));
   }
@@ -163,7 +161,6 @@ bool append_tail(const Extension& file, const artifact::Sparing& sparing) {
 Result<std::vector<WantedFile>> download_tails(const TailDownload& download,
                                                std::vector<WantedFile>& files) {
   std::vector<WantedFile> extended;
-  if (download.session.level() < decltype(wire::FetchFile::only_digest)::added_in) return extended;
   const std::vector<WantedFile> all = std::exchange(files, {});
   artifact::SyncBatch written;
   for (auto next = all.begin(); next != all.end();) {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "gpl/client/job_choice.h"
-#include "gpl/wire/status_fields.h"
+#include "gpl/wire/client_message.h"
 
 namespace gpl::client {
 
@@ -23,7 +23,7 @@ void BuildWatch::poll_later() {
 }
 
 void BuildWatch::on_summary(const wire::JobSummary& job) {
-  const JobStatus status = status_of(job);
+  const JobStatus status = job.status;
   // A node of a gang may run for a moment before another requests a build.
   if (status.state == JobState::ended ||
       (status.state == JobState::running && pause_ >= seconds(2)))

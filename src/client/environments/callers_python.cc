@@ -248,12 +248,7 @@ static Status settle_environment(Session& session, SubmissionRequest& request, c
   if (*asked.locked || request.python_is_settled) return settle_lock(request);
   if (Status settled = settle_own_python(session, request, voice); !settled.ok()) return settled;
   if (!asked.python || !request.python) return success();
-  // The user did not ask for a lock file, so an older cluster must not cause a refusal.
   const auto accepts = [&](const Requirement& requirement) {
-    const Result<wire::ClusterStatus> cluster = settled_cluster(session);
-    if (!cluster.ok() || std::min(session.level(), *cluster.value().feature_level) <
-                             decltype(Requirement::locked)::added_in)
-      return false;
     const Result<Explanation> said = ask_peers(session, requirement);
     return said.ok() &&
            for_nodes(said.value(), least_peers(request.job.shape)).verdict != Verdict::never;
@@ -282,10 +277,13 @@ Result<artifact::Selection> select_for_job(SubmissionRequest& request, const Voi
     if (Status added = add_worker_links(links, request.job.spec); !added.ok()) return added.error();
     return links;
   }
-  if (request.git_folder.empty() || !artifact::work_tree_above(request.source) ||
-      is_home_or_root(request.source))
+  const std::optional<std::string> top =
+      request.git_folder.empty() ? std::nullopt : artifact::work_tree_above(request.source);
+  // Without a layout, the job has no place for a `.git` above its directory.
+  if (!top || is_home_or_root(request.source) ||
+      (!*request.job.spec.layout && *top != request.source + "/"))
     return select_with_python(request, nullptr, voice);
-  artifact::GitCopy git(request.source, request.job.spec.layout->has_value());
+  artifact::GitCopy git(request.source);
   Result<artifact::Selection> selection = select_with_python(request, &git, voice);
   if (!selection.ok()) return selection;
   const Result<artifact::GitCopy::Head> head = git.add_to(selection.value(), request.git_folder);

@@ -118,10 +118,8 @@ Result<std::vector<artifact::Entry>> settle_tools(Session& session, SubmissionRe
     return Files();
   };
   if (::access((tools.root + "/bin").c_str(), F_OK) != 0) return Files();
-  const Result<wire::ClusterStatus> cluster = settled_cluster(session);
+  const auto cluster = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
   if (!cluster.ok()) return cluster.error();
-  if (std::min(session.level(), *cluster.value().feature_level) < decltype(asked.tools)::added_in)
-    return do_without("some machines have an older gpl");
   std::vector<std::string> obstacles;
   for (const wire::PeerSummary& peer : cluster.value().peers)
     if (std::string obstacle = find_obstacle(tools, peer.view.host); !obstacle.empty())

@@ -34,7 +34,7 @@ void DeadlockWatch::step() {
   is_marking_ = true;
   request_ = session_.ask(wire::ModifyJob{call_, change}, [this](wire::Answer&& response) {
     is_marking_ = false;
-    // The cluster may be at an earlier level, or unable to commit.
+    // The cluster may be unable to commit.
     if (std::holds_alternative<wire::Refused>(response)) return step_after(seconds(30));
     is_marked_ = !is_marked_;
     step_after({});

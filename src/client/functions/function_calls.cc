@@ -17,7 +17,7 @@
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/signal_numbers.h"
-#include "gpl/wire/status_fields.h"
+#include "gpl/wire/client_message.h"
 
 namespace gpl::client {
 namespace {
@@ -189,11 +189,6 @@ Status FunctionCalls::submit(Session& session, CallValues& values) {
   job.value().retries = std::max(job.value().retries, calls_.restarts);
   if (Status added = add_arguments(job.value()); !added.ok()) return added;
   if (Status valid = validate(job.value()); !valid.ok()) return valid;
-  // An older peer would accept a checkpoint, and never save it.
-  if (required_level(kind_of(job.value())) > session.level())
-    return Error{
-        Code::unsupported,
-        "the peer is too old for this call's options. Upgrade gpl there, or omit the checkpoint"};
   const Result<RequestId> id = draw_request_id();
   if (!id.ok()) return id.error();
   job_.reset();
@@ -225,7 +220,7 @@ void FunctionCalls::say_what_it_waits_for() {
       session_->ask(wire::AskExplanation{job_, {}}, [this, job = *job_](wire::Answer&& answer) {
         const auto* said = std::get_if<wire::Explained>(&answer);
         if (said == nullptr || said->explanation.verdict == Verdict::fits ||
-            wire::has_started_tasks(said->explanation))
+            *said->explanation.started_tasks > 0)
           return;
         voice_.say(name_of_job(job) + ": " + said->explanation.headline);
         if (const std::string advice = told_.waiting_advice ? told_.waiting_advice() : "";
@@ -469,9 +464,7 @@ void FunctionCalls::cancel() {
 
 void FunctionCalls::set_awaited(bool is_awaited) {
   is_awaited_ = is_awaited;
-  if (!job_ || ended_ || first_.job.parent.is_default() ||
-      session_->level() < decltype(JobChange::is_awaited)::added_in)
-    return;
+  if (!job_ || ended_ || first_.job.parent.is_default()) return;
   if (!deadlock_watch_)
     deadlock_watch_ =
         std::make_unique<DeadlockWatch>(*session_, *job_, [this](const std::string& reason) {

@@ -216,20 +216,4 @@ void PreparedCalls::stop_watching() {
   invalidate();
 }
 
-Result<CallFormats> supported_call_formats(Session& session) {
-  constexpr FeatureLevel packed = decltype(JobSpec::call_format)::added_in;
-  if (session.level() < packed) return CallFormats{};
-  const Result<wire::ClusterStatus> cluster = settled_cluster(session);
-  if (!cluster.ok()) return cluster.error();
-  const FeatureLevel level = std::min(session.level(), *cluster.value().feature_level);
-  const auto has_keeper = [&](std::string_view version) {
-    return std::ranges::any_of(cluster.value().peers, [&](const wire::PeerSummary& peer) {
-      return *peer.keeper_version == version;
-    });
-  };
-  const bool packs = level >= packed && !has_keeper("0.1.0");
-  return CallFormats{
-      packs, packs && level >= added<CallFormat::streamed>.added_in && !has_keeper("0.2.0")};
-}
-
 }  // namespace gpl::client

@@ -149,7 +149,7 @@ Result<artifact::Selection> select_files(
   Result<artifact::Selection> selected = artifact::select(source, options);
   if (!selected.ok()) return selected;
   artifact::Selection& selection = selected.value();
-  // An older client downloads the files of parent directories under these names.
+  // A tree stores the files of parent directories under these names.
   std::erase_if(selection.entries, [&](const artifact::Entry& entry) {
     const bool is_reserved =
         is_above(entry.path) || split_level(entry.path).rest.starts_with(former_path_link);

@@ -78,7 +78,6 @@ Status find_layers(Session& session, JobInput& input, bool has_earlier_tasks) {
   // The layers for a warning must not make the job too large.
   constexpr std::size_t max_omitted = 8;
   const bool continues = *input.is_whole || has_earlier_tasks;
-  if (!continues && session.level() < decltype(input.layers)::added_in) return success();
   const Result<JobDescription> job = describe_producer(session, input.job);
   if (!job.ok()) return continues ? job.error() : success();
   const Result<InputLayers> staged = staged_layers(session, job.value(), input);

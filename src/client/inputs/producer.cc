@@ -18,7 +18,7 @@ namespace {
 std::optional<JobDescription> describe_if_unsaved(Session& session, const wire::JobSummary& job,
                                                   const std::string& path) {
   if (!job.outcome || *job.outcome == Outcome{Exited{0}} ||
-      status_of(job).checkpoint != CheckpointState::not_saved)
+      job.status.checkpoint != CheckpointState::not_saved)
     return std::nullopt;
   Result<ChosenJob> whole = choose_job(session, std::to_string(job.id.value), {.details = true});
   if (!whole.ok()) return std::nullopt;

@@ -8,23 +8,10 @@
 #include "gpl/client/project_notes.h"
 #include "gpl/client/upload_check.h"
 #include "gpl/core/job_reach.h"
-#include "gpl/core/releases.h"
 #include "gpl/probe/machine.h"
 
 namespace gpl::client {
 namespace {
-
-bool supports_layouts(Session& session) {
-  constexpr FeatureLevel level = decltype(JobSpec::layout)::added_in;
-  if (session.level() < level || session.job_level() >= level) return session.level() >= level;
-  // A new cluster has yet to raise its level. If this fails, the submission reports the cause.
-  const Result<wire::ClusterStatus> cluster = settled_cluster(session);
-  return !cluster.ok() ||
-         (*cluster.value().feature_level >= level &&
-          std::ranges::none_of(cluster.value().peers, [](const wire::PeerSummary& peer) {
-            return level_of_release(*peer.keeper_version).value_or(newest_feature_level) < level;
-          }));
-}
 
 std::string with_short_parents(const std::string& directory, std::size_t named_levels) {
   const std::string_view parents = ancestor_of(directory, named_levels + 1);
@@ -70,7 +57,7 @@ std::size_t reach_of_files(const SubmissionRequest& request) {
   return reach;
 }
 
-Status choose_layout(SubmissionRequest& request, Session* session, const Voice& voice) {
+Status choose_layout(SubmissionRequest& request) {
   JobSpec& spec = request.job.spec;
   const std::string& source = request.source;
   if (spec.staging == StagingMode::none) request.job.requirement.same_path = false;
@@ -87,31 +74,6 @@ Status choose_layout(SubmissionRequest& request, Session* session, const Voice& 
   if (source == "/" || depth_of(source) > max_parent_levels)
     return check_layout(request.job, reach_of_files(request));
   const std::size_t levels = find_project_levels(source);
-  if (session != nullptr && !supports_layouts(*session)) {
-    // Earlier releases take a pattern for the name of a directory.
-    if (auto& wish = request.job.checkpoint;
-        wish && wish->folder != "." && std::exchange(*wish->is_pattern, false))
-      voice.complain("warning: until every machine runs gpl 0.4.0, --checkpoint takes no pattern");
-    // Earlier releases skip a default for another part of the project.
-    std::erase_if(spec.stage, [&](const std::string& path) {
-      return is_above(staged_path_of(source, path)) &&
-             request.consent.paths[path] == UploadConsent::Namer::project;
-    });
-    if (!same_path && reach_of_files(request) == 0) {
-      if (levels > 0)
-        say_once(
-            source,
-            {"warning: until every machine runs gpl 0.4.0, a job has only the current directory, "
-             "loses what it writes to ../, and git shows it only the state at submission"},
-            voice);
-      return success();
-    }
-    if (session->level() < decltype(JobSpec::layout)::added_in)
-      return Error{Code::unsupported,
-                   std::string(same_path ? "--same-path" : "a path above the current directory") +
-                       " needs gpl 0.4.0 on every machine of the cluster. Upgrade them, or leave "
-                       "the option out"};
-  }
   // A repository in the home directory is no project, but git needs the names below it.
   const std::string git_top = artifact::work_tree_above(source).value_or(source + "/");
   const std::size_t git_levels = depth_of(source) - depth_of(ancestor_of(git_top, 1));

@@ -5,7 +5,6 @@
 #include <filesystem>
 
 #include "client/environments/python_files.h"
-#include "gpl/artifact/git_copy.h"
 #include "gpl/artifact/path_search.h"
 #include "gpl/client/project_layout.h"
 #include "gpl/client/project_notes.h"
@@ -25,9 +24,8 @@ constexpr int max_unpacked_archives = 4;
 
 // The bits of a finding.
 constexpr std::uint64_t names_project = 1;
-constexpr std::uint64_t names_git_wrapper = 2;
 constexpr std::uint64_t names_alias = 4;
-constexpr std::uint64_t finding_bits = names_project | names_git_wrapper | names_alias;
+constexpr std::uint64_t finding_bits = names_project | names_alias;
 
 class PathUsers {
  public:
@@ -75,8 +73,6 @@ class PathUsers {
     write_note(request_.source, subject, text);
   }
 
-  bool uses_git_wrapper() const { return uses_git_wrapper_; }
-
   bool has_alias() const { return !alias_.empty(); }
 
   void warn_of_alias(const Voice& voice) const {
@@ -108,19 +104,14 @@ class PathUsers {
   }
 
   std::uint64_t find_in(std::string_view text) const {
-    const bool has_wrapper =
-        project_levels(request_.job.spec) > 0 && artifact::mentions_path(text, "mirror/bin");
     const bool has_alias = !alias_.empty() && artifact::mentions_path(text, alias_);
     return (has_alias ? names_alias : 0) |
-           (artifact::mentions_path(text, top_, environment_) ? names_project : 0) |
-           (has_wrapper ? names_git_wrapper : 0);
+           (artifact::mentions_path(text, top_, environment_) ? names_project : 0);
   }
 
   void add(const std::string& user, std::uint64_t finding) {
     if ((finding & names_project) != 0) users_.push_back(relative_path(user));
-    if ((finding & finding_bits & ~names_git_wrapper) == names_alias)
-      alias_user_ = relative_path(user);
-    uses_git_wrapper_ = uses_git_wrapper_ || (finding & names_git_wrapper) != 0;
+    if ((finding & finding_bits) == names_alias) alias_user_ = relative_path(user);
   }
 
   void search_entry(const artifact::Entry& entry) {
@@ -168,7 +159,6 @@ class PathUsers {
   std::string environment_;
   std::vector<std::string> users_;
   std::string alias_user_;
-  bool uses_git_wrapper_ = false;
   // Each is a hash of a file's state, with its finding in the lowest bits.
   std::vector<std::uint64_t> known_;
   std::vector<std::uint64_t> current_;
@@ -185,14 +175,10 @@ void notice_project_path(SubmissionRequest& request, const artifact::Selection& 
   JobSpec& spec = request.job.spec;
   if (!*spec.layout || request.skips_directory || is_home_or_root(request.source)) return;
   PathUsers users(request);
-  if (*request.job.requirement.same_path && project_levels(spec) == 0 && !users.has_alias()) return;
+  if (*request.job.requirement.same_path && !users.has_alias()) return;
   users.search_options();
   users.search_files(selection.entries);
   users.warn_of_alias(voice);
-  // Many programs take the nearest .git for the top of the project, so no other job gets one here.
-  if (users.uses_git_wrapper())
-    request.attachments[std::string(artifact::GitCopy::wrapper_directory) + "/git"] =
-        artifact::GitCopy::wrapper_stub;
   std::string warning = users.format_warning();
   if (warning.empty() || *request.job.requirement.same_path) return;
   JobLayout& layout = **spec.layout;

@@ -106,25 +106,6 @@ Result<wire::Submitted> submit_or_withdraw(Session& session, const wire::SubmitJ
   return Session::unexpected(*answer);
 }
 
-Result<FeatureLevel> settled_level(Session& session) {
-  const Result<wire::ClusterStatus> cluster = settled_cluster(session);
-  if (!cluster.ok()) return cluster.error();
-  return *cluster.value().feature_level;
-}
-
-/// The user did not ask for `skips_empty_lines`, so an older peer must not cause a refusal.
-Status allow_for_older_peers(Session& session, JobSpec& spec, const Voice& voice) {
-  if (!*spec.skips_empty_lines) return success();
-  const Result<FeatureLevel> level = settled_level(session);
-  if (!level.ok()) return level.error();
-  if (level.value() >= decltype(JobSpec::skips_empty_lines)::added_in) return success();
-  spec.skips_empty_lines = false;
-  voice.complain("warning: the list has more than " + std::to_string(Array::most_gaps) +
-                 " groups of blank lines, which this cluster cannot skip until all peers are "
-                 "upgraded. Blank lines will run with an empty argument");
-  return success();
-}
-
 /// Only its id where there is no upload.
 Result<ContentId> commit_to(std::optional<TreeUpload>& upload, const artifact::Manifest& manifest) {
   if (upload) return upload->commit(manifest);
@@ -141,13 +122,6 @@ Result<RequestId> draw_request_id() {
   const Result<std::uint64_t> low = posix::drawn_number();
   if (!low.ok()) return low.error();
   return RequestId{high.value(), low.value()};
-}
-
-Result<wire::ClusterStatus> settled_cluster(Session& session) {
-  // A new peer postpones this request, unlike the next one, until the level has risen.
-  if (const auto waited = session.ask_once(wire::AskExplanation{}); !waited.ok())
-    return waited.error();
-  return session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
 }
 
 Status upload_with_retries(Session& session, const std::function<Status()>& upload) {
@@ -168,7 +142,7 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
   Result<std::vector<std::string>> of_tasks = stage_task_files(request);
   if (!of_tasks.ok()) return of_tasks.error();
   std::vector<std::string> task_paths = std::move(of_tasks).value();
-  if (Status chosen = choose_layout(request, &session, voice); !chosen.ok()) return chosen.error();
+  if (Status chosen = choose_layout(request); !chosen.ok()) return chosen.error();
   JobDescription checked = request.job;
   if (!request.attachments.empty())
     checked.tree = ContentId(Digest::size_bytes, '\0');  // it will have one
@@ -215,11 +189,7 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
     return std::move(taken).error();
   announce_left_out(submission.request_, submission.selection_, voice);
   notice_project_path(submission.request_, submission.selection_, voice);
-  if (Status fitted = allow_for_older_peers(session, submission.request_.job.spec, voice);
-      !fitted.ok())
-    return std::move(fitted).error();
-  if (Status moved = submission.attach_long_command(session); !moved.ok())
-    return std::move(moved).error();
+  if (Status moved = submission.attach_long_command(); !moved.ok()) return std::move(moved).error();
   if (Status added =
           add_attachments(submission.selection_, submission.request_.attachments, submission.temp_);
       !added.ok())
@@ -263,11 +233,10 @@ Status Submission::take_data(Session& session, const Voice& voice) {
     }
     const wire::JobSummary& producer = chosen.value()->job;
     noted.insert(0, selector_of({*chosen.value()}) + (is_whole ? "+:" : ":"));
-    // The client downloads what a job description cannot name as an input. The files of a job of
-    // an earlier release have no hashes, so a worker cannot fetch them.
+    // The client downloads what a job description cannot name as an input. The files of a job
+    // without rows have no hashes, so a worker cannot fetch them.
     const JobSpec& spec = request_.job.spec;
-    const bool is_input = *producer.submitted_at_level >= decltype(JobSpec::inputs)::added_in &&
-                          spec.staging != StagingMode::none &&
+    const bool is_input = !*producer.has_no_rows && spec.staging != StagingMode::none &&
                           spec.inputs->size() < JobInput::max_count;
     if (!is_input && (is_whole || chosen.value()->tasks || find_grid(session, producer.id)))
       return Error{Code::unsupported, "--data " + wish.job + ":" + wish.path +
@@ -362,7 +331,7 @@ Status Submission::make_temp_folder() {
 }
 
 /// Moves the command into the tree if the job would probably not fit a log entry with it.
-Status Submission::attach_long_command(Session& session) {
+Status Submission::attach_long_command() {
   constexpr std::size_t max_job_bytes = 65536;  // LIMITS in gpl(1)
   constexpr std::size_t min_command_bytes = 4096;
   // The job's data sets and first assignments are added later.
@@ -376,12 +345,6 @@ Status Submission::attach_long_command(Session& session) {
   if (command.size() > attempt::max_command_bytes)
     return Error{Code::too_large,
                  "the command is longer than " + format_memory_size(attempt::max_command_bytes)};
-  // A cluster with an older peer can still run a command that just fits.
-  const Result<FeatureLevel> level = settled_level(session);
-  if (!level.ok()) return level.error();
-  if (level.value() < decltype(JobSpec::has_long_command)::added_in &&
-      command.size() < max_job_bytes)
-    return success();
   request_.attachments[std::string(attempt::command_path)] = std::move(command);
   spec.command = gpl::shortened(spec.command);
   spec.has_long_command = true;
@@ -425,10 +388,6 @@ Status Submission::take_editable_sources(const Voice& voice) {
 }
 
 Status Submission::bring_tree(Session& session, const Voice& voice) {
-  if (session.level() < optional_placeholder_level && has_optional_placeholder(request_.job))
-    return Error{Code::unsupported,
-                 "the peer runs gpl " + session.peer_version() +
-                     ", which does not know {NAME?}. Upgrade it to " GPL_VERSION};
   // No gigabytes are sent for a refusal.
   const Requirement& needs = request_.job.requirement;
   const bool is_native = needs.python && !request_.python_is_settled && !needs.python->arch.empty();
@@ -653,7 +612,7 @@ void QueueWatch::look() {
     const auto* list = std::get_if<wire::JobList>(&answer);
     const wire::JobSummary* job =
         list != nullptr && !list->jobs.empty() ? &list->jobs.front() : nullptr;
-    if (job != nullptr && (status_of(*job).state == JobState::running || has_ended(*job))) return;
+    if (job != nullptr && (job->status.state == JobState::running || has_ended(*job))) return;
     due_ = session_.loop().after(seconds(2), [this] { look(); });
     if (job == nullptr) return;
     if (is_waiting(*job)) return explain(job->why);

@@ -50,9 +50,7 @@ Status TreeUpload::find_room(const std::vector<artifact::Entry>& entries,
   constexpr std::uint64_t min_announced_bytes = std::uint64_t{32} << 20U;
   std::uint64_t bytes = 0;
   for (const artifact::Entry& entry : entries) bytes += entry.disk_bytes;
-  if (bytes < min_announced_bytes ||
-      session_.level() < decltype(wire::AskChunks::upload_bytes)::added_in)
-    return success();
+  if (bytes < min_announced_bytes) return success();
   const auto disk = session_.ask_for<wire::ChunksMissing>(wire::AskChunks{});
   if (!disk.ok()) return disk.error();
   if (bytes <= *disk.value().free_bytes) return still_there();
@@ -74,8 +72,7 @@ void TreeUpload::forward_for(const Requirement& needs,
   constexpr std::uint64_t min_forwarded_bytes = std::uint64_t{64} << 20U;
   std::uint64_t bytes = 0;
   for (const artifact::Entry& entry : entries) bytes += entry.disk_bytes;
-  if (bytes >= min_forwarded_bytes &&
-      session_.level() >= decltype(wire::AskChunks::forward_for)::added_in)
+  if (bytes >= min_forwarded_bytes)
     forward_request_ = wire::AskChunks{{}, bytes, std::optional(needs)};
 }
 
@@ -87,7 +84,6 @@ Status TreeUpload::put(const artifact::Chunk& chunk) {
 }
 
 Status TreeUpload::put_at(const artifact::Chunk& chunk, const artifact::FilePosition& position) {
-  if (session_.level() < decltype(wire::PutChunks::file)::added_in) return put(chunk);
   constexpr std::size_t small_edit_chunks = 3;
   if (file_chunks_++ == small_edit_chunks && forward_request_)
     (void)session_.ask(*forward_request_, [](wire::Answer&&) {});

@@ -480,7 +480,7 @@ Result<RunReport> run_embedded(SubmissionRequest request, const OutputTargets& t
   if (request.forward)
     if (Status opened = forward.open(*request.forward, request.job.spec); !opened.ok())
       return std::move(opened).error();
-  if (Status chosen = choose_layout(request, nullptr, voice); !chosen.ok()) return chosen.error();
+  if (Status chosen = choose_layout(request); !chosen.ok()) return chosen.error();
   if (Status settled = settle_lock(request); !settled.ok()) return std::move(settled).error();
   add_lock_if_incomplete(
       request, [](const Requirement&) { return true; }, voice);

@@ -9,7 +9,7 @@
 #include "gpl/core/maintenance.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
-#include "gpl/wire/status_fields.h"
+#include "gpl/wire/client_message.h"
 
 namespace gpl::client {
 namespace {
@@ -42,7 +42,7 @@ GpuHolder make_gpu_holder(const DeviceHold& hold, const Accelerator& device,
 
 GpuStatus::State classify_gpu(const wire::PeerSummary& peer, const GpuStatus& gpu) {
   using State = GpuStatus::State;
-  const wire::PeerState state = state_of(peer);
+  const wire::PeerState state = peer.state;
   if (state == wire::PeerState::unreachable || state == wire::PeerState::given_up)
     return State::unreachable;
   if (!gpu.device.usable) return State::unusable;
@@ -89,9 +89,7 @@ std::vector<GpuStatus> list_gpus(const wire::ClusterStatus& status, const wire::
       if (measured != load.peers.end())
         add_gpu_load(*measured, gpu);
       else if (gpu.state != GpuStatus::State::unreachable)
-        gpu.problem = *peer.feature_level < wire::AskLoad::added_in
-                          ? "measurements need gpl 0.2.0 or newer"
-                          : "the machine did not respond in time";
+        gpu.problem = "the machine did not respond in time";
     }
   }
   return gpus;

@@ -43,7 +43,6 @@ void adopt_peak_of_outcome(const wire::JobSummary& job, wire::JobResources& reso
 std::vector<wire::JobResources> fetch_resources(Session& session,
                                                 const std::vector<wire::JobSummary>& jobs) {
   std::vector<wire::JobResources> all(jobs.size());
-  if (session.level() < wire::AskResources::added_in) return all;
   std::vector<wire::Question> requests;
   requests.reserve(jobs.size());
   for (const wire::JobSummary& job : jobs) requests.emplace_back(wire::AskResources{job.id});

@@ -9,7 +9,7 @@
 #include "gpl/core/members.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
-#include "gpl/wire/status_fields.h"
+#include "gpl/wire/client_message.h"
 
 namespace gpl::client {
 namespace {
@@ -48,7 +48,7 @@ void add_cluster_metrics(const wire::ClusterStatus& status, const PeerLabels& na
           {}, *status.single_copies);
   for (const wire::PeerSummary& peer : status.peers) {
     const MetricLabels labels = {{"peer", names.at(peer.id)}};
-    const wire::PeerState state = state_of(peer);
+    const wire::PeerState state = peer.state;
     out.add({"peer_info", "The version and the Raft role of a peer."},
             with_label(with_label(labels, "version", *peer.version), "role", peer.part), 1);
     out.add({"peer_up", "Whether the peer is reachable."}, labels,
@@ -154,6 +154,8 @@ void add_queue_metrics(const wire::QueueStatistics& queue, MetricWriter& out) {
 
   // Each peer counts from its own start, so a failover must begin new series.
   const MetricLabels source = {{"source", queue.source}};
+  out.add({"background_tasks", "Disk operations and copies that are due or in progress."}, source,
+          queue.background_tasks);
   for (std::size_t i = 0;
        i < std::min<std::size_t>(queue.ends.size(), enumerator_count<wire::EndKind>); ++i)
     out.add({"jobs_ended_total", "Jobs that have ended, by outcome.", "counter"},

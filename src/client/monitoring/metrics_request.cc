@@ -5,7 +5,7 @@
 
 namespace gpl::client {
 
-/// Only the status is essential. A cluster below feature level 3 refuses some of the others.
+/// Only the status is essential.
 template <class Response, class Target>
 void MetricsRequest::request(const wire::Question& question, Target& target) {
   ++pending_;
@@ -28,7 +28,6 @@ void MetricsRequest::request(const wire::Question& question, Target& target) {
 MetricsRequest::MetricsRequest(Session& session, Callback done)
     : session_(session), done_(std::move(done)) {
   request<wire::ClusterStatus>(wire::AskCluster{}, sources_.status);
-  if (session.level() < wire::AskLoad::added_in) return;
   request<wire::ClusterLoad>(wire::AskLoad{}, sources_.load);
   request<wire::QueueStatistics>(wire::AskStatistics{}, sources_.queue);
   request<wire::UsageReport>(wire::AskUsage{}, sources_.usage);

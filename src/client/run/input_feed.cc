@@ -13,10 +13,8 @@ namespace {
 constexpr std::size_t min_input_window = std::size_t{256} * 1024;
 constexpr std::size_t most_kept = 16 << 20;  // for a job that is started again
 constexpr std::size_t piece_bytes = std::size_t{64} * 1024;
-/// A worker takes 4 MiB, or 1 MiB below this level. The last piece may reach beyond the window.
-constexpr FeatureLevel large_input_window_level = 4;
+/// A worker takes 4 MiB. The last piece may reach beyond the window.
 constexpr std::size_t max_input_window = (std::size_t{4} << 20U) - piece_bytes;
-constexpr std::size_t max_early_input_window = (std::size_t{1} << 20U) - piece_bytes;
 constexpr Duration first_pause = milliseconds(5);
 constexpr Duration longest_pause = milliseconds(500);
 
@@ -112,7 +110,6 @@ void InputFeed::told(const wire::Answer& answer) {
       kept_.erase(0, confirmed_ - kept_at_);
       kept_at_ = confirmed_;
     }
-    ask_for_large_window();
     send_rest();
     return pump();
   }
@@ -129,20 +126,7 @@ void InputFeed::told(const wire::Answer& answer) {
 /// Ctrl-C on a terminal must not wait behind much.
 std::size_t InputFeed::window() const {
   return reads_ ? min_input_window
-                : std::clamp<std::uint64_t>(
-                      4 * confirmed_, min_input_window,
-                      has_large_window_ ? max_input_window : max_early_input_window);
-}
-
-/// The job's worker may be any machine of the cluster.
-void InputFeed::ask_for_large_window() {
-  if (reads_ || confirmed_ < piece_bytes || level_request_.number() != 0 ||
-      session_.level() < large_input_window_level)
-    return;
-  level_request_ = session_.ask(wire::AskCluster{}, [this](wire::Answer&& answer) {
-    const auto* cluster = std::get_if<wire::ClusterStatus>(&answer);
-    has_large_window_ = cluster != nullptr && *cluster->feature_level >= large_input_window_level;
-  });
+                : std::clamp<std::uint64_t>(4 * confirmed_, min_input_window, max_input_window);
 }
 
 void InputFeed::pump() {

@@ -33,7 +33,6 @@ class InputFeed {
  private:
   void begin();
   std::size_t window() const;
-  void ask_for_large_window();
   std::uint64_t sendable_end() const;
   wire::SendInput take_unsent();
   void pump();
@@ -47,7 +46,6 @@ class InputFeed {
   int source_;
   JobId job_;
   Asked question_;
-  Asked level_request_;
   std::uint32_t exec_ = 0;  // the question of another that takes its place
   bool accepted_ = false;   // the job takes input: more may be sent before it has this
   std::function<void()> gone_;
@@ -62,7 +60,6 @@ class InputFeed {
   bool readable_ = false;
   posix::Watch watch_;
   bool watched_ = false;
-  bool has_large_window_ = false;
   Duration pause_;  // before the job is offered it again
   posix::Timer retry_;
 };

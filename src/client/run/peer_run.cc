@@ -91,7 +91,7 @@ void say_failed_tasks(Session& session, const RunReport& report, bool has_retrie
   for (const JobId id : failed_prerequisites(session, job))
     earlier += std::to_string(id.value) + " ";
   if (!earlier.empty()) again = " --failed " + earlier + std::to_string(job.id.value);
-  const std::string rest = status_of(job).reason != JobReason::max_failures || job.cancelled == 0
+  const std::string rest = job.status.reason != JobReason::max_failures || job.cancelled == 0
                                ? ""
                                : ", " + std::to_string(job.cancelled) + " " + job.why;
   if (const auto* failed = std::get_if<FailedToStart>(&*report.outcome))
@@ -329,7 +329,7 @@ void Attendance::look() {
   look_ = session_.loop().after(look_every, [this] { look(); });
   if (!session_.connected()) return;
   if (!job_) return;
-  if (is_queue_current_.has_value() && session_.level() >= wire::AskQueue::added_in) {
+  if (is_queue_current_.has_value()) {
     const bool is_leaderless = !*std::exchange(is_queue_current_, std::nullopt);
     if (!std::exchange(has_reported_no_leader_, is_leaderless) && is_leaderless)
       voice_.say("no leader is reachable. " + name_of_job(*job_) +
@@ -344,7 +344,7 @@ void Attendance::look() {
 
 void Attendance::listed(const wire::JobSummary& job) {
   const std::string name = name_of_job(job.id);
-  const JobStatus status = status_of(job);
+  const JobStatus status = job.status;
   if (status.state == JobState::running) transfers_->stop();
   if (attachment_.shows_progress && !is_waiting(job)) return show_progress(job);
   // One look may come between the end and its telling.
@@ -485,7 +485,7 @@ void Attendance::on_state(const wire::Answer& answer, int number) {
   const auto* list = std::get_if<wire::JobList>(&answer);
   // One that is starting for long waits for its files.
   const bool is_slow = list != nullptr && !list->jobs.empty() &&
-                       status_of(list->jobs.front()).state == JobState::starting &&
+                       list->jobs.front().status.state == JobState::starting &&
                        ++signal_tries_ > most_signal_tries;
   if (!is_slow && (list == nullptr || list->jobs.empty() || !is_waiting(list->jobs.front()))) {
     return pass_on(number);

@@ -24,9 +24,7 @@ static void warn_of_unknown_exclusions(Session& session, const Requirement& requ
   };
   for (const std::string& name : *requirement.exclude)
     if (!is_known(name)) warn(in_quotes(name));
-  if (std::erase_if(of_script, is_known) > 0 &&
-      *cluster.value().feature_level < decltype(requirement.hosts)::added_in)
-    voice.say("warning: #SBATCH --exclude has no effect until all peers run gpl 0.3.0");
+  std::erase_if(of_script, is_known);
   if (!of_script.empty())
     warn(in_quotes(of_script.front()) +
          (of_script.size() > 1 ? " (and " + std::to_string(of_script.size() - 1) + " more)" : ""));

@@ -23,10 +23,6 @@ PortForward::PortForward(Session& session, const config::Folders& folders, const
 }
 
 Status PortForward::listen(const net::PeerAddress& address) {
-  if (session_.level() < wire::OpenTunnel::added_in)
-    return Error{Code::unsupported, "the peer runs gpl " + session_.peer_version() +
-                                        ", which cannot forward ports. Upgrade gpl there and run "
-                                        "'gpl worker restart'"};
   posix::raise_open_files();
   return listen_for_user(forwarder_.listener(), address, voice_);
 }

@@ -269,8 +269,10 @@ class Search {
     }
     if (!direct.empty() && has_key_)
       if (Found found = noted(ask_named(joined(direct, ","))); found_or_wrong(found)) return found;
+    Code code = Code::not_found;
     for (const SshAddress& address : addresses) {
       Found found = noted(ask_through_ssh(address));
+      if (!found.ok() && found.error().code == Code::unsupported) code = Code::unsupported;
       if (!found.ok()) continue;
       if (address != addresses.front())
         voice_.say(urls.front() + " is unavailable, so this command uses " + address.url() +
@@ -279,7 +281,7 @@ class Search {
                         : ". Job names and 'last' may refer to other jobs there"));
       return found;
     }
-    return Error{Code::not_found, tried_};
+    return Error{code, tried_};
   }
 
   /// Whether the cluster has recorded this machine's key with the user's newest job.

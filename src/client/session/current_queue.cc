@@ -21,7 +21,6 @@ Asked check_queue(Session& session, std::optional<bool>& is_current) {
 }
 
 Result<bool> await_current_queue(Session& session, std::optional<Duration> timeout) {
-  if (session.level() < wire::AskQueue::added_in) return true;
   bool has_expired = false;
   posix::Timer deadline;
   if (timeout) deadline = session.loop().after(*timeout, [&] { has_expired = true; });

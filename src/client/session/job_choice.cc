@@ -91,7 +91,7 @@ Status check_later_run(Session& session, const std::string& word, JobId job,
 }
 
 std::uint64_t count_to_run_again(const wire::JobSummary& job) {
-  return job.failed + (status_of(job).reason == JobReason::max_failures ? job.cancelled : 0);
+  return job.failed + (job.status.reason == JobReason::max_failures ? job.cancelled : 0);
 }
 
 bool has_failed(const wire::JobSummary& job) {

@@ -20,7 +20,7 @@ Result<std::vector<ChosenJob>> service_by_name(Session& session, const std::stri
                                                const std::vector<wire::JobSummary>& own,
                                                const JobScope& scope) {
   std::vector<ChosenJob> versions;
-  if (session.level() < Service::added_in || !validate_service_name(name).ok()) return versions;
+  if (!validate_service_name(name).ok()) return versions;
   const wire::JobSummary* newest = nullptr;
   for (const wire::JobSummary& job : own) {
     if (job.name != name) continue;
@@ -108,11 +108,10 @@ Error unknown_job_name(Session& session, const std::string& name) {
 }  // namespace
 
 std::string other_route_hint(Session& session, const std::string& name) {
-  constexpr FeatureLevel filter_level = 3;
   if (session.is_private_queue())
     return "\na plain 'gpl run' is a local run, which is not in the queue. 'gpl history' lists "
            "those";
-  if ((!session.ssh() && !session.proof()) || session.level() < filter_level) return "";
+  if (!session.ssh() && !session.proof()) return "";
   wire::JobFilter filter;
   filter.text = name;
   filter.limit = 100;

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cassert>
 #include <csignal>
+#include <format>
 
 #include "gpl/auth/device_proof.h"
 #include "gpl/core/text.h"
@@ -14,7 +15,6 @@
 #include "gpl/posix/spawn.h"
 #include "gpl/probe/machine.h"
 #include "gpl/wire/codec.h"
-#include "gpl/wire/hello.h"
 
 namespace gpl::client {
 namespace {
@@ -38,6 +38,20 @@ std::string request_key(const wire::Question& question) {
 void note_asked_before(wire::Question& question) {
   if (auto* submit = std::get_if<wire::SubmitJob>(&question)) submit->again = true;
   if (auto* rerun = std::get_if<wire::RerunJob>(&question)) rerun->again = true;
+}
+
+Error version_mismatch(const wire::Hello& peer, bool is_private_queue) {
+  const std::string version = printable(peer.version);
+  std::string fix = "Install gpl " + version + " here";
+  if (peer.newest_protocol < wire::protocol)
+    fix = is_private_queue
+              ? "Run 'gpl worker restart', which keeps its jobs"
+              : "Install gpl " GPL_VERSION
+                " on each machine of the cluster and run 'gpl worker restart' there. For ssh:// "
+                "hosts, 'gpl init --upgrade' does both";
+  return {Code::unsupported,
+          std::format("{} runs gpl {}, but this command is gpl " GPL_VERSION ". {}",
+                      is_private_queue ? "your private queue" : "the peer", version, fix)};
 }
 
 }  // namespace
@@ -223,20 +237,14 @@ Status Session::flush(std::size_t at_most_bytes) {
 
 void Session::say(std::uint32_t question, wire::Question body) {
   if (!greeted_) return;
-  Result<ByteChain> payload =
-      wire::encode_request<ByteChain>(wire::ClientMessage{question, std::move(body)}, level_);
-  if (payload.ok() && payload.value().size() <= wire::frame_limit_bytes)
-    return collecting_.pending() ? collected_.push_back(std::move(payload).value())
-                                 : connection_->send(std::move(payload).value());
+  ByteChain payload = wire::encode_chain(wire::ClientMessage{question, std::move(body)});
+  if (payload.size() <= wire::frame_limit_bytes)
+    return collecting_.pending() ? collected_.push_back(std::move(payload))
+                                 : connection_->send(std::move(payload));
   wire::Refused refused;
-  if (payload.ok())
-    refused.message = "request too large: " + std::to_string(payload.value().size()) +
-                      " bytes (the limit is " + std::to_string(wire::frame_limit_bytes) +
-                      "). Put long argument lists into a file";
-  else
-    refused.message = "the peer at " + places_.name() + " runs gpl " + peer_version_ +
-                      ", which does not support this request: " + payload.error().message +
-                      ". Upgrade gpl there and run 'gpl worker restart'";
+  refused.message = "request too large: " + std::to_string(payload.size()) +
+                    " bytes (the limit is " + std::to_string(wire::frame_limit_bytes) +
+                    "). Put long argument lists into a file";
   loop_->post([this, question, refused] { deliver(question, wire::Answer(refused)); });
 }
 
@@ -285,7 +293,7 @@ void Session::dialed(Result<Socket> socket) {
     waited_ = sum(waited_, hello_limit);
     try_next(Error{Code::not_found, places_.name() + ": connected, but received no response"});
   });
-  wire::Hello hello = wire::own_hello();
+  wire::Hello hello;
   // On the Unix socket, the peer gets the user from the kernel. There, this field marks an ssh
   // client.
   if (!places_.at_socket())
@@ -424,17 +432,9 @@ void Session::greet(wire::Answer& answer) {
   if (hello == nullptr) {
     return refused(Error{Code::io, "the program at " + places_.name() + " is not a gpl peer"});
   }
-  const std::optional<FeatureLevel> level = wire::common_level(*hello);
-  if (!level) {
-    return refused(
-        Error{Code::unsupported, "the peer runs gpl " + hello->version +
-                                     ", which has no protocol in common with this gpl (" GPL_VERSION
-                                     "). Install the same version on both machines"});
-  }
+  if (!hello->is_compatible()) return refused(version_mismatch(*hello, is_private_queue()));
   hello_deadline_.cancel();
   connection_->set_frame_limit(wire::frame_limit_bytes);
-  level_ = *level;
-  job_level_ = *hello->job_level;
   peer_version_ = hello->version;
   greeted_ = true;
   ++connections_;

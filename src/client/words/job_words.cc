@@ -23,7 +23,7 @@
 #include "gpl/core/short_list.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/signal_numbers.h"
-#include "gpl/wire/status_fields.h"
+#include "gpl/wire/client_message.h"
 
 namespace gpl::client {
 namespace {
@@ -107,8 +107,7 @@ std::string headline(const wire::JobSummary& job, Instant now) {
   line += state_words(job);
   line += " for " + format_short(elapsed_time(job, now).value_or(Duration{}));
   return line +
-         (job.why.empty() || status_of(job).state == JobState::held ? ""
-                                                                    : ": " + printable(job.why)) +
+         (job.why.empty() || job.status.state == JobState::held ? "" : ": " + printable(job.why)) +
          "\n";
 }
 
@@ -249,7 +248,7 @@ std::string outcome_in_short(const Outcome& outcome) {
 }
 
 std::string format_ended_tasks(const wire::JobSummary& job) {
-  const JobState state = status_of(job).state;
+  const JobState state = job.status.state;
   const std::uint64_t done = job.succeeded + job.failed + job.cancelled;
   const bool is_in_progress = state == JobState::running || (done > 0 && state != JobState::ended);
   if (job.tasks < 2 || *job.service || !is_in_progress) return "";
@@ -258,14 +257,14 @@ std::string format_ended_tasks(const wire::JobSummary& job) {
 
 std::string state_words(const wire::JobSummary& job) {
   if (std::string own = *job.service ? format_service_state(job) : ""; !own.empty()) return own;
-  const JobState state = status_of(job).state;
+  const JobState state = job.status.state;
   if (state == JobState::ended && job.outcome)
     return job.failed > 0 && !has_failed(job) ? "interrupted" : outcome_in_short(*job.outcome);
   if (const std::string ended = format_ended_tasks(job); !ended.empty())
-    return printable(job.state) + " (" + ended + ")";
+    return std::string(enumerator_name(state)) + " (" + ended + ")";
   if (state == JobState::queued && job.position > 0)
     return "queued (#" + std::to_string(job.position) + ")";
-  return printable(job.state);
+  return std::string(enumerator_name(state));
 }
 
 std::optional<Duration> elapsed_time(const wire::JobSummary& job, Instant now) {
@@ -433,7 +432,7 @@ std::string job_text(const wire::JobSummary& job, Instant now, const wire::JobRe
   if (job.description && job.description->checkpoint)
     lines.add("checkpoint", printable(relative_path(job.description->checkpoint->folder) + ", " +
                                       job.checkpoint));
-  if (status_of(job).state == JobState::held)
+  if (job.status.state == JobState::held)
     lines.add("held", format_hold(job.id, job.oversight->get()));
   if (const JobOversight* oversight = job.oversight->get()) {
     lines.add("locked", printable(format_change(oversight->ceilings)));

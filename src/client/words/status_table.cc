@@ -16,8 +16,9 @@
 #include "gpl/client/service_status.h"
 #include "gpl/client/text_table.h"
 #include "gpl/client/voice.h"
+#include "gpl/core/short_list.h"
 #include "gpl/core/text.h"
-#include "gpl/wire/status_fields.h"
+#include "gpl/wire/client_message.h"
 
 namespace gpl::client {
 namespace {
@@ -110,8 +111,8 @@ std::string peer_problem(const PeerView& view) {
 /// `gpl peers` lists the rules in a table of their own.
 std::string peer_note(const wire::PeerSummary& peer, Instant now, bool with_rules) {
   constexpr std::size_t max_rules = 2;
-  std::vector<std::string> parts = {state_of(peer) == wire::PeerState::up ? peer_problem(peer.view)
-                                                                          : ""};
+  std::vector<std::string> parts = {peer.state == wire::PeerState::up ? peer_problem(peer.view)
+                                                                      : ""};
   const auto add = [&](const std::string& device, const std::string& text) {
     parts.push_back(printable((device.empty() ? "" : device + " ") + text));
   };
@@ -170,8 +171,8 @@ std::string device_cell(const PeerView& view) {
 
 std::string peer_state_cell(const wire::PeerSummary& peer, Instant now) {
   const PeerView& view = peer.view;
-  const wire::PeerState state = state_of(peer);
-  std::string cell = state == wire::PeerState::given_up ? "being removed" : printable(peer.state);
+  const wire::PeerState state = peer.state;
+  std::string cell = state == wire::PeerState::given_up ? "being removed" : wire::name_of(state);
   if (state == wire::PeerState::given_up) return cell;
   if (view.unreachable_since) return cell + " " + format_short(now - *view.unreachable_since);
   if (state != wire::PeerState::up) return cell;
@@ -181,8 +182,8 @@ std::string peer_state_cell(const wire::PeerSummary& peer, Instant now) {
 
 Style style_of_peer(const wire::PeerSummary& peer) {
   if (!is_reachable(peer)) return Style::bad;
-  return state_of(peer) == wire::PeerState::up && peer.view.closed.empty() ? Style::good
-                                                                           : Style::warning;
+  return peer.state == wire::PeerState::up && peer.view.closed.empty() ? Style::good
+                                                                       : Style::warning;
 }
 
 std::string label_cell(const PeerView& peer) {
@@ -249,7 +250,7 @@ std::string note_of(const wire::JobSummary& job, const Screen& screen) {
     parts.push_back(std::to_string(job.failed) +
                     (has_ended(job) ? " of " + std::to_string(job.tasks) : "") + " failed");
   const JobOversight* oversight = job.oversight->get();
-  if (status_of(job).state != JobState::held)
+  if (job.status.state != JobState::held)
     parts.push_back(printable(job.why));
   else if (oversight != nullptr && oversight->is_hold_locked)
     parts.push_back("locked" + format_author(oversight, "hold"));
@@ -282,7 +283,8 @@ Style style_of_job(const wire::JobSummary& job) {
 TextTable::Row job_table_row(const wire::JobSummary& job, const Screen& screen) {
   const std::optional<Duration> time = elapsed_time(job, screen.now);
   return {{std::to_string(job.id.value),
-           styled(format_ended_tasks(job).empty() ? state_words(job) : printable(job.state),
+           styled(format_ended_tasks(job).empty() ? state_words(job)
+                                                  : std::string(enumerator_name(job.status.state)),
                   style_of_job(job), screen.has_colour),
            time ? format_short(*time) : "-", place_cell(job.where), format_user(job),
            command_cell(job)},
@@ -365,6 +367,19 @@ std::string lost_leader_advice(const wire::ClusterStatus& status) {
          "lose or repeat the latest jobs";
 }
 
+/// Names the unreachable peers that run another version than this command, or returns "".
+static std::string other_versions_line(const wire::ClusterStatus& status) {
+  std::vector<std::string> peers;
+  for (const wire::PeerSummary& peer : status.peers)
+    if (peer.state == wire::PeerState::unreachable && !peer.version->empty() &&
+        *peer.version != GPL_VERSION)
+      peers.push_back(printable(peer.view.name + " (gpl " + *peer.version + ")"));
+  if (peers.empty()) return "";
+  return "Unreachable, with another version than " GPL_VERSION ": " + short_list(peers) +
+         ".\nRun 'gpl init --upgrade', or install the newest version on each machine and run "
+         "'gpl worker restart' there.\n";
+}
+
 std::string cluster_line(const wire::ClusterStatus& status) {
   const auto up = std::ranges::count_if(status.peers, wire::is_reachable);
   const std::string line =
@@ -374,7 +389,9 @@ std::string cluster_line(const wire::ClusterStatus& status) {
            : std::to_string(up) + " of " + counted(status.peers.size(), "peer") + " up, ");
   if (!status.leader.empty())
     return line + "leader " + printable(status.leader) + ". " + fault_tolerance(status) + "\n" +
-           single_copies_line(status);
+           single_copies_line(status) + other_versions_line(status);
+  if (const std::string others = other_versions_line(status); !others.empty())
+    return line + "no leader. No job starts here until the others are upgraded.\n" + others;
   if (status.peers.size() <= 1 && !*status.is_incomplete)
     return line + "no leader. No job starts until one is elected.\n";
   if (const std::string advice = lost_leader_advice(status); !advice.empty())

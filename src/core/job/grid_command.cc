@@ -340,16 +340,6 @@ bool has_placeholder(std::string_view text, std::string_view name) {
   return has_placeholder_form(text, name, false) || has_placeholder_form(text, name, true);
 }
 
-bool has_optional_placeholder(const JobDescription& job) {
-  const Grid* grid = grid_of(job);
-  if (grid == nullptr) return false;
-  std::string text = joined(job.spec.command, " ");
-  for (const EnvironmentVariable& variable : job.spec.env) text += " " + variable.value;
-  return std::ranges::any_of(parameter_names(*grid), [&](const std::string& name) {
-    return has_placeholder_form(text, name, true);
-  });
-}
-
 std::string with_values(std::string_view text, const GridValues& values) {
   std::string filled;
   for (std::size_t at = 0; at < text.size(); ++at) {

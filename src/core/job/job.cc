@@ -95,7 +95,7 @@ Status validate(const JobDescription& job) {
   if (job.spec.calls && job.spec.calls->size() > most_inline_calls_bytes)
     return invalid_job("function: inline calls are limited to " +
                        counted(most_inline_calls_bytes, "byte"));
-  if ((*job.spec.call_format != CallFormat::plain || *job.spec.has_newer_calls) && !job.spec.calls)
+  if ((*job.spec.call_format != CallFormat::plain || *job.spec.is_generator) && !job.spec.calls)
     return invalid_job("function: a call format requires calls");
   if (Status shape = validate_shape(job.shape); !shape.ok()) return shape;
   const bool is_array = std::holds_alternative<Array>(job.shape);

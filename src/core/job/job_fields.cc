@@ -69,7 +69,7 @@ using SpecFields = FieldTable<
     Field<&JobSpec::is_session, rerun>,
     Field<&JobSpec::worker_data, interpreter, build, session, rerun>,
     Field<&JobSpec::python_path, interpreter, session, rerun>,
-    Field<&JobSpec::has_newer_calls, rerun>,
+    Field<&JobSpec::is_generator, rerun>,
     Field<&JobSpec::layout, history, interpreter, notification, build, session, rerun>,
     Field<&JobSpec::omits_project_files, session, rerun>,
     Field<&JobSpec::needs, history, interpreter, session, rerun>>;

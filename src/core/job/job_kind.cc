@@ -69,23 +69,11 @@ JobKind kind_of(const JobDescription& job) {
   return kind;
 }
 
-FeatureLevel required_level(JobKind kind) {
-  FeatureLevel level = first_feature_level;
+Status check_kind(JobKind kind) {
   for (const KindRule& rule : kind_rules)
-    if (rule.applies_to(kind)) level = std::max(level, rule.level);
-  return level;
-}
-
-Status check_kind(JobKind kind, FeatureLevel level) {
-  for (const KindRule& rule : kind_rules) {
-    const bool is_too_new = rule.effect == KindRule::Effect::added && rule.level > level;
-    if (!rule.applies_to(kind) || (rule.effect != KindRule::Effect::refused && !is_too_new))
-      continue;
-    return Error{Code::invalid,
-                 format_other_trait(rule, kind) + " cannot be combined with " +
-                     format_trait(rule.trait) + ". " +
-                     std::string(is_too_new ? "Upgrade gpl on every machine first" : rule.instead)};
-  }
+    if (rule.effect == KindRule::Effect::refused && rule.applies_to(kind))
+      return Error{Code::invalid, format_other_trait(rule, kind) + " cannot be combined with " +
+                                      format_trait(rule.trait) + ". " + std::string(rule.instead)};
   return success();
 }
 

@@ -18,7 +18,6 @@ const std::string& device_of(const Submitter& submitter) {
 }
 
 bool is_same_owner(const Submitter& one, const Submitter& other) {
-  // Only level 5 sets `device`, so earlier log entries keep the result of the rules below.
   if ((!one.device->empty() || !other.device->empty()) && device_of(one) == device_of(other))
     return true;
   if (!one.person->empty() && !other.person->empty()) return one.person == other.person;

@@ -106,9 +106,7 @@ std::vector<OpenSlot> find_open_slots(const ClusterState& state, Instant now, Se
   const bool is_call = is_ahead_by_default(*job.description);
   for (Room& room : search.rooms()) {
     const PeerOffer& offer = state.find_peer(room.peer())->offer;
-    if (*offer.ephemeral || *offer.retiring_keeper ||
-        (is_call && !may_call_wait_on(state, job, room.peer())))
-      continue;
+    if (*offer.ephemeral || (is_call && !may_call_wait_on(state, job, room.peer()))) continue;
     const std::size_t before = slots.size();
     for (const AttemptId id : state.placed_on(room.peer())) {
       const PlacedTasks& placed = *state.find_placed(id);
@@ -158,8 +156,8 @@ bool may_have_jobs_ahead(const ClusterState& state, PeerId peer) {
     // A home peer recalls its calls, or else their caller waits for this peer anyway.
     if (is_ahead_by_default(*state.find_job(placed.job)->description)) return false;
     const PeerOffer& offer = state.find_peer(peer)->offer;
-    return state.feature_level() >= command::PlaceAhead::added_in && offer.closed.empty() &&
-           !*offer.ephemeral && allows_assigning_ahead(*state.find_job(placed.job)->description);
+    return offer.closed.empty() && !*offer.ephemeral &&
+           allows_assigning_ahead(*state.find_job(placed.job)->description);
   });
 }
 
@@ -185,7 +183,6 @@ bool has_rival(const ClusterState& state, const JobRecord& job, const QueuePlace
 
 std::vector<command::PlaceAhead> plan_ahead(const ClusterState& state, Instant now, Search& search,
                                             const std::vector<command::Place>& places) {
-  if (state.feature_level() < command::PlaceAhead::added_in) return {};
   std::set<JobId> assigned;
   for (const command::Place& place : places) assigned.insert(place.job);
   const auto next_after = [&](std::optional<QueuePlace> place) {

@@ -32,7 +32,7 @@ std::vector<const PlacedTasks*> assigned_calls(const ClusterState& state,
 
 bool is_generator_job(const JobRecord& job) {
   const JobSpec& spec = job.description->spec;
-  return *spec.call_format == CallFormat::streamed && *spec.has_newer_calls;
+  return *spec.call_format == CallFormat::streamed && *spec.is_generator;
 }
 
 }  // namespace

@@ -24,7 +24,6 @@
 #include "gpl/core/service.h"
 #include "gpl/core/short_list.h"
 #include "gpl/core/text.h"
-#include "gpl/core/upgrade.h"
 
 namespace gpl {
 namespace {
@@ -266,10 +265,6 @@ void explain_waiting(const ClusterState& state, const JobRecord& job,
   } else if (std::string data = data_headline(state, job, now); !data.empty()) {
     explanation.verdict = Verdict::waiting;
     explanation.headline = std::move(data);
-  } else if (const std::string keeper = format_keeper_wait(state, *job.description);
-             !keeper.empty() && explanation.verdict == Verdict::fits) {
-    explanation.verdict = Verdict::waiting;
-    explanation.headline = keeper;
   } else if (const std::string links = format_gang_obstacle(state, *job.description, now);
              !links.empty()) {
     explanation.verdict = Verdict::waiting;

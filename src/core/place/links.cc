@@ -11,7 +11,6 @@ namespace gpl {
 
 std::optional<std::set<PeerId>> choose_hubs(const ClusterState& state,
                                             const std::vector<PeerId>& voters) {
-  if (state.feature_level() < decltype(PeerOffer::links)::added_in) return std::nullopt;
   std::size_t permanent = 0;
   std::set<PeerId> excluded(voters.begin(), voters.end());
   for (const MemberRecord& member : state.roster().members)

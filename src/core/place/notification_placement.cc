@@ -7,7 +7,6 @@
 #include "gpl/core/owner.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
-#include "gpl/core/upgrade.h"
 
 namespace gpl {
 namespace {
@@ -59,8 +58,7 @@ std::optional<PeerId> peer_for_notification(const ClusterState& state, const Job
     const bool has_refused = refusal != job.refused_by.end();
     if ((has_refused && refusal->until && !is_due(*refusal->until, now)) ||
         !may_see_files(state, id, job.description->requirement) ||
-        find_barring_rule(*state.find_peer(id)->rules, "", claimant_of(job), now) != nullptr ||
-        !keeper_supports(state.find_peer(id)->offer, *job.description))
+        find_barring_rule(*state.find_peer(id)->rules, "", claimant_of(job), now) != nullptr)
       continue;
     const bool ran =
         subject != nullptr && std::ranges::count(*subject->attempt_peers, id, &JobWorker::id) > 0;

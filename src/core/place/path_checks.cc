@@ -59,7 +59,6 @@ bool lacks_paths(const PeerOffer& offer, const JobRecord& job) {
 
 bool may_stop_for(const ClusterState& state, const JobRecord& waiter, PeerId peer) {
   return !needs_files_on_worker(waiter.description->spec) ||
-         state.feature_level() < decltype(PeerOffer::path_checks)::added_in ||
          std::ranges::count(*state.find_peer(peer)->offer.path_checks,
                             PathCheck{digest_of_paths(waiter), false}) > 0;
 }

@@ -110,8 +110,7 @@ class ReplacementPlanner {
   /// A replacement must start from the last checkpoint, which exists only once the replica has
   /// ended.
   bool may_overlap(const PlacedTasks& placed) const {
-    return state_.feature_level() >= decltype(command::ReplaceReplicas::overlaps)::added_in &&
-           accepts_connections(placed) && !state_.find_peer(placed.peer)->down_at &&
+    return accepts_connections(placed) && !state_.find_peer(placed.peer)->down_at &&
            !service_of(*job_.description)->has_loss_policy && !job_.description->checkpoint &&
            fits_quota({});
   }

@@ -10,7 +10,6 @@
 #include "gpl/core/service.h"
 #include "gpl/core/session_edits.h"
 #include "gpl/core/text.h"
-#include "gpl/core/upgrade.h"
 
 namespace gpl {
 namespace {
@@ -109,7 +108,6 @@ bool Room::bars(const JobRecord& job, Instant now) const {
 bool Room::refuses(const JobRecord& job, Instant now, bool counts_permanent) const {
   if (bars(job, now) || running_build(*state_, job, peer()) != nullptr) return true;
   const PeerOffer& offer = state_->find_peer(peer_)->offer;
-  if (!keeper_supports(offer, *job.description)) return true;
   if (*offer.ephemeral && !job.may_run_on_ephemeral()) return true;
   if (!has_time_for(offer, job.description->spec.time_limit, now)) return true;
   if (const std::uint16_t port = fixed_port_of(*job.description); port != 0 && uses_port(port))

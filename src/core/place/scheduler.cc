@@ -16,7 +16,6 @@
 #include "gpl/core/claimant.h"
 #include "gpl/core/eviction.h"
 #include "gpl/core/fair_share.h"
-#include "gpl/core/upgrade.h"
 
 namespace gpl {
 namespace {
@@ -108,9 +107,7 @@ bool Newcomer::lets(std::size_t number, const Allocation& allocation) {
   if (!in_front_.empty() && search_.checks() >= most_checks) return false;
   Room& room = search_.rooms()[number];
   const PeerOffer& offer = state_.find_peer(room.peer())->offer;
-  if (!keeper_supports(offer, description_) ||
-      !has_time_for(offer, description_.spec.time_limit, now_))
-    return false;
+  if (!has_time_for(offer, description_.spec.time_limit, now_)) return false;
   bool is_kept = false;
   for (const QueuePlace& job : in_front_) {
     const JobDescription& other = *state_.find_job(job.job)->description;

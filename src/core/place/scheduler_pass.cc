@@ -18,7 +18,6 @@
 #include "gpl/core/scheduler.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
-#include "gpl/core/upgrade.h"
 
 namespace gpl {
 
@@ -400,8 +399,7 @@ std::optional<KeptPeer> PassAtWork::reserve(const QueuePlace& place,
     return has_time_for(state_->find_peer(room.peer())->offer, job.spec.time_limit, now_);
   });
   if (candidates.empty() && fits_lifetimes && record.refused_by.empty() && record.builds->empty() &&
-      fixed_port_of(job) == 0 && !*job.requirement.is_exclusive && job.services->empty() &&
-      format_keeper_wait(*state_, job).empty())
+      fixed_port_of(job) == 0 && !*job.requirement.is_exclusive && job.services->empty())
     wish.never_alone_for = claimant;
   return std::nullopt;
 }

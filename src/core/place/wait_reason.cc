@@ -17,7 +17,6 @@
 #include "gpl/core/scheduler.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
-#include "gpl/core/upgrade.h"
 
 namespace gpl {
 namespace {
@@ -211,8 +210,6 @@ Wait why_it_waits(const ClusterState& state, JobId id, Instant now) {
             format_last_attempt(job) + ", retrying in " + format_short(*at - now)};
   if (std::string quota = format_quota_wait(state, job); !quota.empty())
     return {JobReason::quota, std::move(quota)};
-  if (std::string keeper = format_keeper_wait(state, *job.description); !keeper.empty())
-    return {JobReason::keeper_upgrade, std::move(keeper)};
   if (is_notification(*job.description))
     return {JobReason::peer_unavailable, "waiting for a worker to run this notification"};
   if (std::string port = format_port_wait(state, job, now); !port.empty())

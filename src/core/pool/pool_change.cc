@@ -1,4 +1,4 @@
-// The texts in this file enter the replicated state, so they change only with a feature level.
+// The texts in this file enter the replicated state, so they change only with a replay rule.
 #include "core/pool/pool_change.h"
 
 #include <algorithm>

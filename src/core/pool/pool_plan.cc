@@ -9,7 +9,6 @@
 #include "gpl/core/claimant.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/service.h"
-#include "gpl/core/upgrade.h"
 
 namespace gpl {
 namespace {
@@ -147,7 +146,6 @@ class PoolPlanner {
   bool is_unavailable(const Room& room) const {
     const PeerOffer& offer = state_.find_peer(room.peer())->offer;
     return reserved_.contains(room.peer()) || !has_time(room) ||
-           !keeper_supports(offer, *job_->description) ||
            (!*offer.ephemeral &&
             std::ranges::count(job_->refused_by, room.peer(), &RefusedBy::peer) > 0);
   }

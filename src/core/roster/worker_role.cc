@@ -48,9 +48,9 @@ bool is_about_itself(const ClusterState& state, PeerId worker, const Command& co
   if (!id || state.find_placed(*id) == nullptr) return id.has_value();
   const PlacedTasks& placed = *state.find_placed(*id);
   const auto* saved = std::get_if<command::Checkpoint>(&command);
+  // Otherwise a worker could name the hash of another job's tree, and then fetch it.
   return placed.peer == worker &&
-         (saved == nullptr || state.feature_level() < checkpoint_proof_level ||
-          uses_tree(*state.find_job(placed.job), saved->tree));
+         (saved == nullptr || uses_tree(*state.find_job(placed.job), saved->tree));
 }
 
 }  // namespace

@@ -11,8 +11,7 @@ namespace gpl {
 namespace {
 
 void charge_owner(State& state, const PlacedTasks& placed) {
-  if (state.counters.feature_level >= AccountsPart::added_in)
-    state.accounts.charge(person_of(*state.jobs.find(placed.job)));
+  if (!state.rules.has_no_accounts) state.accounts.charge(person_of(*state.jobs.find(placed.job)));
 }
 
 }  // namespace
@@ -27,8 +26,7 @@ Status apply(State& state, const command::SetQuota& set, Effect& effect) {
 Status apply(State& state, const command::UsageTick& tick, Effect&) {
   if (tick.elapsed < Duration{} || tick.elapsed > command::UsageTick::max_elapsed)
     return Error{Code::invalid, "the elapsed time of a usage tick is out of range"};
-  state.accounts.tick(tick.at, tick.elapsed,
-                      state.counters.feature_level >= decltype(UsageClock::resumed_at)::added_in);
+  state.accounts.tick(tick.at, tick.elapsed, !state.rules.has_no_usage_gaps);
   return success();
 }
 
@@ -132,7 +130,7 @@ void start_charging(State& state, const PlacedTasks& placed) {
 void stop_charging(State& state, const PlacedTasks& placed, std::optional<Instant> idle_since) {
   if (waits_in_slot(placed)) return;
   charge_owner(state, placed);
-  if (idle_since && state.counters.feature_level >= decltype(command::Report::delay)::added_in)
+  if (idle_since && !state.rules.has_no_refunds)
     state.accounts.refund(person_of(*state.jobs.find(placed.job)), amounts_of(placed.allocation),
                           std::max(*idle_since, placed.placed_at));
   state.accounts.remove_use(queue_of(*state.jobs.find(placed.job)), amounts_of(placed.allocation));

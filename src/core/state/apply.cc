@@ -109,7 +109,6 @@ Status check_report(const command::Report& report) {
 
 Status check_submit(const State& state, const JobDescription& job) {
   Status valid = validate(job);
-  if (valid.ok()) valid = check_kind(kind_of(job), state.counters.feature_level);
   if (!valid.ok()) return valid;
   if (is_notification(job))
     return Error{Code::invalid, "a notification cannot be submitted or rerun by itself"};
@@ -306,7 +305,7 @@ Status apply(State& state, const command::Submit& submit, Effect& effect) {
   Status fits = check_submit(state, submit.job);
   if (!fits.ok()) return fits;
 
-  JobRecord job;
+  JobRecord job = new_job(state);
   job.id = std::max(state.counters.next_job, *submit.lowest_id);
   job.request = submit.request;
   job.submitter = submit.submitter;
@@ -316,8 +315,6 @@ Status apply(State& state, const command::Submit& submit, Effect& effect) {
   job.is_deferred = begin_time_of(submit.job.spec) > submit.at;
   if (Status added = add_singleton_dependencies(state, job); !added.ok()) return added;
   if (Status resumed = inherit_checkpoints(state, job); !resumed.ok()) return resumed;
-  if (state.counters.feature_level >= decltype(job.submitted_at_level)::added_in)
-    job.submitted_at_level = state.counters.feature_level;
   state.counters.next_job = JobId{job.id.value + 1};
   effect.applied.job = job.id;
   StateChange change(state, effect.applied, submit.at);
@@ -401,7 +398,7 @@ static Status change_resources(const JobRecord& record, const JobChange& change,
   if (const std::optional<std::uint64_t>& limit = *change.task_limit) {
     auto* array = std::get_if<Array>(&job.shape);
     if (array == nullptr) return Error{Code::invalid, subject + " is not an array"};
-    if (record.feature_level() < decltype(JobChange::task_limit)::added_in)
+    if (record.rules->has_fixed_task_limit)
       return Error{
           Code::invalid,
           subject + " was submitted before the cluster was upgraded, so its limit is fixed"};
@@ -441,7 +438,7 @@ Status apply(State& state, const command::Modify& modify, Effect& effect) {
   const JobRecord* record = state.jobs.find(modify.job);
   const bool renames_ended = record != nullptr && record->has_ended() && name &&
                              modify.change == JobChange{{}, {}, name} &&
-                             state.counters.feature_level >= decltype(JobChange::gpus)::added_in;
+                             !state.rules.renames_only_live;
   if (Status live = check_live(state, modify.job); !live.ok() && !renames_ended) return live;
   const JobDescription& before = *state.jobs.find(modify.job)->description;
   if (limit && is_notification(before))
@@ -583,8 +580,8 @@ Status apply(State& state, const command::PeerDown& down, Effect& effect) {
   const std::vector<Part> parts = parts_on(
       state, down.peer, [](const JobDescription& job) { return job.on_loss == OnLoss::fail; });
   StateChange change(state, effect.applied, down.at);
-  change.lose(parts, outcome_text::peer_unreachable(state.counters.feature_level,
-                                                    state.peers.find(down.peer)->offer.name));
+  change.lose(parts,
+              outcome_text::peer_unreachable(state.rules, state.peers.find(down.peer)->offer.name));
   change.settle();
   return success();
 }
@@ -608,8 +605,7 @@ Status apply(State& state, const command::PeerForgotten& forgotten, Effect& effe
   if (state.roster->is_in_use() && !state.roster->is_ephemeral(forgotten.peer))
     append_to_audit_trail(
         state, {AuditEvent::Kind::cluster, 0, {}, forgotten.at, "", "remove", peer->offer.name});
-  remove_peer(state, forgotten.peer,
-              {outcome_text::peer_removed(state.counters.feature_level, peer->offer.name)},
+  remove_peer(state, forgotten.peer, {outcome_text::peer_removed(state.rules, peer->offer.name)},
               forgotten.at, effect);
   return success();
 }
@@ -631,22 +627,21 @@ Status apply(State& state, const command::LeasesOver& over, Effect& effect) {
   const auto parts = parts_of_list(state, over.peer, over.placings);
   if (!parts.ok()) return parts.error();
   StateChange change(state, effect.applied, over.at);
-  change.lose(parts.value(), outcome_text::lease_expired(state.counters.feature_level));
+  change.lose(parts.value(), outcome_text::lease_expired(state.rules));
   change.settle();
   return success();
 }
 
 Status apply(State& state, const command::SetFeatureLevel& set, Effect& effect) {
   const std::uint32_t level = state.counters.feature_level;
-  if (set.level > newest_feature_level)
-    return Error{Code::unsupported, "feature level " + std::to_string(set.level) +
-                                        " needs a newer gpl. This version supports levels up to " +
-                                        std::to_string(newest_feature_level)};
+  if (set.level > current_level)
+    return Error{Code::unsupported, "a newer gpl has converted the cluster's state"};
   if (set.level < level)
     return Error{Code::invalid,
                  "the feature level is " + std::to_string(level) + " and cannot be lowered"};
   effect.changed = set.level != level;
   state.counters.feature_level = set.level;
+  state.rules = state.rules_of_level(set.level);
   return success();
 }
 

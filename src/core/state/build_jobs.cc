@@ -66,7 +66,7 @@ JobId start_build(State& state, StateChange& change, const PlacedTasks& placed,
   const JobRecord& subject = *state.jobs.find(placed.job);
   const JobId id = state.counters.next_job;
   ++state.counters.next_job.value;
-  JobRecord job;
+  JobRecord job = new_job(state);
   job.id = id;
   job.request = {~subject.request.high, subject.request.low + id.value};
   while (state.index.requests.contains(job.request)) ++job.request.low;
@@ -74,7 +74,6 @@ JobId start_build(State& state, StateChange& change, const PlacedTasks& placed,
   job.description =
       std::make_shared<const JobDescription>(build_for(subject, !allocation.devices.empty()));
   job.submitted_at = at;
-  job.submitted_at_level = state.counters.feature_level;
   job.input_copies = subject.input_copies;
   change.add_job(std::move(job));
   change.place(id, {{}, placed.peer, allocation});

@@ -99,35 +99,38 @@ class Restoring {
   bool counted_ = false;
 };
 
+/// The snapshots of earlier releases have only the level of each job.
+void use_rules(State& state, RulesOfLevel rules) {
+  state.rules_of_level = rules;
+  state.rules = rules(state.counters.feature_level);
+  if (state.counters.feature_level >= current_level) return;
+  for (const JobRecord* job = state.jobs.first(); job != nullptr;) {
+    const JobId id = job->id;
+    if (const JobRules own = rules(*job->submitted_at_level).job; own != *job->rules)
+      state.jobs.write(id).rules = own;
+    job = state.jobs.after(id);
+  }
+}
+
 }  // namespace
 
-ClusterState::ClusterState() : state_(std::make_unique<State>()) {}
+ClusterState::ClusterState(RulesOfLevel rules) : state_(std::make_unique<State>()) {
+  if (rules != nullptr) use_rules(*state_, rules);
+}
 ClusterState::ClusterState(std::unique_ptr<State> state) : state_(std::move(state)) {}
 ClusterState::~ClusterState() = default;
 ClusterState::ClusterState(ClusterState&&) noexcept = default;
 ClusterState& ClusterState::operator=(ClusterState&&) noexcept = default;
-
-namespace {
-
-Status check_level(const State& state, const Command& command) {
-  if (feature_level_of(command) <= state.counters.feature_level) return success();
-  return Error{Code::unsupported, "'" + std::string(name_of(command)) +
-                                      "' is above the cluster's feature level, " +
-                                      std::to_string(state.counters.feature_level)};
-}
-
-}  // namespace
 
 Applied ClusterState::apply(const Command& command) {
   Effect effect;
   const std::uint64_t peer_changes_before = peer_changes();
   const Instant at = std::visit([](const auto& one) { return one.at; }, command);
   const UsageClock clock_before = state_->accounts.clock();
-  if (feature_level() >= AccountsPart::added_in) state_->accounts.observe(at);
-  if (feature_level() >= DailyUsage::added_in) state_->accounts.start_daily_totals();
-  Status status = check_level(*state_, command);
-  if (status.ok())
-    status = std::visit([&](const auto& one) { return gpl::apply(*state_, one, effect); }, command);
+  if (!state_->rules.has_no_accounts) state_->accounts.observe(at);
+  if (!state_->rules.has_no_daily_totals) state_->accounts.start_daily_totals();
+  Status status =
+      std::visit([&](const auto& one) { return gpl::apply(*state_, one, effect); }, command);
   if (!status.ok() || !effect.changed) state_->accounts.set_clock(clock_before);
   if (!status.ok()) {
     Applied refused;
@@ -505,7 +508,7 @@ PeerView ClusterState::view_of(PeerId id) const {
   return view;
 }
 
-FeatureLevel ClusterState::feature_level() const { return state_->counters.feature_level; }
+bool ClusterState::is_past_cut() const { return state_->counters.feature_level == current_level; }
 
 std::vector<const PoolRecord*> ClusterState::pools() const {
   std::vector<const PoolRecord*> pools = all_pools(*state_);
@@ -593,7 +596,7 @@ void FrozenState::for_each_job(const std::function<void(const JobRecord&)>& visi
   for (const auto& part : tables_->jobs) std::ranges::for_each(part->records, visit);
 }
 
-Result<ClusterState> ClusterState::restore(std::vector<StatePart> parts) {
+Result<ClusterState> ClusterState::restore(std::vector<StatePart> parts, RulesOfLevel rules) {
   auto state = std::make_unique<State>();
   Restoring restoring(*state);
   for (StatePart& part : parts) {
@@ -601,6 +604,7 @@ Result<ClusterState> ClusterState::restore(std::vector<StatePart> parts) {
     if (!taken.ok()) return taken.error();
   }
   if (!restoring.counted()) return damaged("it has no counters");
+  if (rules != nullptr) use_rules(*state, rules);
   Status sound = audit(*state);
   if (!sound.ok()) return Error{sound.error().code, damaged(sound.error().message).message};
   build_index(*state);
@@ -649,7 +653,7 @@ bool operator==(const JobRecord& a, const JobRecord& b) {
                     job.service, job.awaited_services, job.failure_history, job.earlier_attempts,
                     job.input_copies, job.full_peers, job.builds, job.setups, job.packages,
                     job.is_awaited, job.is_deferred, job.task_gangs, job.program_builds,
-                    job.oversight);
+                    job.oversight, job.rules);
   };
   if (fields(a) != fields(b)) return false;
   if (a.description == nullptr || b.description == nullptr) return a.description == b.description;

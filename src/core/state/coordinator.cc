@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "gpl/core/ephemeral_life.h"
-#include "gpl/core/upgrade.h"
 
 namespace gpl {
 
@@ -26,10 +25,6 @@ Renewed Coordinator::renew(const LeaderView& view, PeerId from, const Renew& ask
   const Moment now = view.clocks.now;
   if (!answers(from, now)) place_due_ = true;
   heard_[from] = now;
-  const FeatureLevel level = std::max(*asked.feature_level, first_feature_level);
-  // The next tick may then be able to raise the cluster's level.
-  if (std::exchange(levels_[from], level) != level && level > view.state.feature_level())
-    place_due_ = true;
   return {asked, std::max(milliseconds(0), now - view.confirmed), view.last, view.state.epoch()};
 }
 
@@ -51,7 +46,6 @@ void Coordinator::tick(const LeaderView& view) {
     retry_at_.reset();
     place_due_ = true;
   }
-  if (proposals_.empty() && next_raise_ <= view.clocks.now) raise_level(view);
   // The state does not show yet what is under way: the rule would place it again.
   if (proposals_.empty() && place_due_ && next_place_ <= view.clocks.now) place(view);
 }
@@ -115,8 +109,7 @@ void Coordinator::tick_usage(const LeaderView& view) {
   const Duration elapsed = view.clocks.now - usage_ticked_;
   if (elapsed < (accounts.is_charging() ? busy_interval : idle_interval)) return;
   usage_ticked_ = view.clocks.now;
-  if (view.state.feature_level() >= command::UsageTick::added_in &&
-      (accounts.is_charging() || accounts.has_usage_to_decay()))
+  if (accounts.is_charging() || accounts.has_usage_to_decay())
     proposals_.push_back(
         command::UsageTick{std::min(elapsed, command::UsageTick::max_elapsed), view.clocks.at});
 }
@@ -132,25 +125,6 @@ void Coordinator::count_leases(const LeaderView& view, PeerId peer) {
   }
   if (!over.empty())
     proposals_.push_back(command::LeasesOver{peer, std::move(over), view.clocks.at});
-}
-
-/// A peer that is up must confirm its offer with a renewal, since it may have been downgraded while
-/// there was no leader to report to. The command gets an entry of its own: the replica refuses it
-/// while a member has not reported at all.
-void Coordinator::raise_level(const LeaderView& view) {
-  const FeatureLevel current = view.state.feature_level();
-  if (current == newest_feature_level) return;
-  FeatureLevel level = supported_level(view.state);
-  if (level <= current) return;
-  for (const PeerId peer : view.state.peers()) {
-    if (const auto renewed = levels_.find(peer); renewed != levels_.end())
-      level = std::min(level, renewed->second);
-    else if (!view.state.find_peer(peer)->down_at)
-      return;
-  }
-  if (level <= current) return;
-  next_raise_ = view.clocks.now + options_.pass_every;
-  proposals_.push_back(command::SetFeatureLevel{level, view.clocks.at});
 }
 
 void Coordinator::place(const LeaderView& view) {

@@ -18,8 +18,6 @@ bool is_tree_kind(CopyKind kind) {
   return kind == CopyKind::inputs || kind == CopyKind::checkpoint;
 }
 
-bool repairs_copies(const ClusterState& state) { return state.feature_level() >= repair_level; }
-
 bool is_trusted_and_up(const ClusterState& state, const PeerRecord& peer) {
   return !peer.down_at && !state.roster().is_worker(peer.id);
 }
@@ -76,7 +74,6 @@ bool may_take_copy(const ClusterState& state, const CopyItem& item, const PeerRe
 std::optional<PeerId> next_holder(const ClusterState& state, const CopyItem& item, PeerId leader,
                                   bool is_hand_over) {
   const JobRecord& job = *state.find_job(item.job);
-  if (!repairs_copies(state)) return copy_holder(state, job, item.origin);
   const PeerTest qualifies = [&](const PeerRecord& peer) {
     return may_take_copy(state, item, peer) && std::ranges::count(*job.full_peers, peer.id) == 0;
   };
@@ -99,8 +96,7 @@ std::uint32_t count_reliable(const ClusterState& state, const CopyItem& item, In
 }
 
 bool lacks_holder(const ClusterState& state, const CopyItem& item, Instant now) {
-  if (repairs_copies(state)) return count_reliable(state, item, now) < item.wanted;
-  return std::ranges::all_of(item.holders, [&](PeerId peer) { return peer == item.origin; });
+  return count_reliable(state, item, now) < item.wanted;
 }
 
 void append_task(std::vector<TaskRange>& ranges, TaskId task) {
@@ -114,7 +110,7 @@ void append_task(std::vector<TaskRange>& ranges, TaskId task) {
 /// that they are not to be repaired.
 CopyPlan plan_for_origin(const ClusterState& state, const CopyItem& item, const CopyView& view) {
   CopyPlan plan;
-  if (is_tree_kind(item.kind) || !repairs_copies(state)) return plan;
+  if (is_tree_kind(item.kind)) return plan;
   const bool is_recorded = item.is_held_by(view.self);
   if (!is_recorded && state.roster().is_worker(view.self)) return plan;
   for (TaskId task = item.tasks.first; task <= item.tasks.last; ++task.value)
@@ -176,7 +172,6 @@ bool CopyItem::is_held_by(PeerId peer) const { return std::ranges::count(holders
 
 std::vector<CopyItem> tree_items(const ClusterState& state, const JobRecord& job) {
   std::vector<CopyItem> items;
-  if (!repairs_copies(state)) return items;
   const JobDescription& description = *job.description;
   const TaskId first = tasks_of(description.shape).first;
   if ((!job.has_ended() || has_source_consumer(state, job.id)) &&
@@ -217,8 +212,7 @@ std::vector<CopyItem> copy_items(const ClusterState& state, const JobRecord& job
   const std::vector<StoredTasks> rows = state.stored_files(job.id, among);
   const bool is_needed = !rows.empty() && state.has_queued_consumer(job.id);
   for (const StoredTasks& row : rows) {
-    if (repairs_copies(state))
-      items.push_back(result_item(state, row, CopyKind::all_files, is_needed));
+    items.push_back(result_item(state, row, CopyKind::all_files, is_needed));
     if (row.results.has_declared_files)
       items.push_back(result_item(state, row, CopyKind::files, true));
   }
@@ -238,8 +232,7 @@ std::vector<PeerId> first_copy_candidates(const ClusterState& state, std::vector
 }
 
 bool concerns_peer(const ClusterState& state, const CopyItem& item, PeerId peer, Instant now) {
-  return (item.is_held_by(peer) && (peer != item.origin || repairs_copies(state))) ||
-         lacks_holder(state, item, now);
+  return item.is_held_by(peer) || lacks_holder(state, item, now);
 }
 
 CopyPlan plan_copies(const ClusterState& state, const CopyItem& item, const CopyView& view) {
@@ -248,9 +241,7 @@ CopyPlan plan_copies(const ClusterState& state, const CopyItem& item, const Copy
     return plan;
   if (view.self == item.origin) return plan_for_origin(state, item, view);
   for (const PeerId holder : item.holders)
-    if (holder != view.self && view.is_linked(holder) &&
-        (repairs_copies(state) || holder == item.origin))
-      plan.sources.push_back(holder);
+    if (holder != view.self && view.is_linked(holder)) plan.sources.push_back(holder);
   plan.is_hand_over =
       std::ranges::any_of(item.holders,
                           [&](PeerId peer) { return is_leaving_cluster(state, peer); }) &&
@@ -291,10 +282,6 @@ HandOverState hand_over_state(const ClusterState& state, const CopyItem& item, P
                !state.find_peer(holder)->down_at;
       }))
     return HandOverState::done;
-  if (!repairs_copies(state))
-    return item.holders == std::vector{item.origin} && next_holder(state, item, {}, true)
-               ? HandOverState::awaited
-               : HandOverState::impossible;
   if (next_holder(state, item, {}, true)) return HandOverState::awaited;
   const auto may_retry = [&](PeerId full) {
     return state.find_peer(full) != nullptr && may_take_copy(state, item, *state.find_peer(full));

@@ -30,8 +30,7 @@ void update_row(const State& state, const command::Copied& copied, StoredTasks& 
     return;
   }
   std::vector<PeerId> holders = copies_of(row, is_output ? CopyKind::output : CopyKind::files);
-  const bool allows_more = state.counters.feature_level >= repair_level;
-  update_holders(state, copied, allows_more ? MoreCopies::max_holders : 1, holders);
+  update_holders(state, copied, state.rules.has_one_copy ? 1 : MoreCopies::max_holders, holders);
   (is_output ? row.output_copy : row.files_copy) = holders.empty() ? PeerId{} : holders.front();
   more.holders.assign(holders.begin() + (holders.empty() ? 0 : 1), holders.end());
   if (is_output) return;
@@ -44,8 +43,8 @@ void update_row(const State& state, const command::Copied& copied, StoredTasks& 
 bool record_inputs(State& state, const command::Copied& copied) {
   const JobRecord& job = *state.jobs.find(copied.job);
   // An ended job's files can be a layer of another job's input.
-  const bool has_layers = state.counters.feature_level >= decltype(JobInput::layers)::added_in;
-  if ((job.has_ended() && !has_layers) || copied.holder == job.submitter.peer) return false;
+  if ((job.has_ended() && state.rules.copies_only_live) || copied.holder == job.submitter.peer)
+    return false;
   std::vector<PeerId> holders = *job.input_copies;
   update_holders(state, copied, MoreCopies::max_holders, holders);
   if (holders == *job.input_copies) return false;
@@ -99,7 +98,7 @@ Status apply(State& state, const command::Copied& copied, Effect& effect) {
   const auto update_rows = [&](const auto& change) {
     return stored_tasks::update(state, copied.job, copied.placing, copied.tasks, change);
   };
-  if (state.counters.feature_level < repair_level) {
+  if (state.rules.has_one_copy) {
     bool is_worker = false;
     update_rows([&](const StoredTasks& row) { is_worker = is_worker || row.worker == holder->id; });
     if (is_worker)

@@ -12,9 +12,6 @@
 namespace gpl {
 namespace {
 
-/// From this level on, a job that never ran does not satisfy After::fail.
-constexpr FeatureLevel fail_needs_attempt_in = 3;
-
 /// How a dependency stands for consecutive tasks.
 struct Counterparts {
   TaskId last;
@@ -43,8 +40,7 @@ Counterparts counterparts_from(const State& state, const JobRecord& other, TaskI
 
 bool was_attempted(const State& state, const JobRecord& job) {
   // An array has a start time even if it was cancelled before any assigned task started.
-  const bool records_peers = job.feature_level() >= decltype(JobRecord::attempt_peers)::added_in;
-  if ((job.started_at && !records_peers) || !job.attempt_peers->empty() ||
+  if ((job.started_at && job.rules->has_no_rows) || !job.attempt_peers->empty() ||
       run_from(state.retried, job.id, TaskId{}) != nullptr)
     return true;
   if (job.ran_on.empty() && !job.gang) return false;
@@ -66,7 +62,7 @@ bool is_satisfied(const State& state, const Dependency& dependency, const JobRec
       return true;
     case After::fail:
       return job.failed_count > 0 &&
-             (dependent.feature_level() < fail_needs_attempt_in || was_attempted(state, job));
+             (dependent.rules->follows_unstarted || was_attempted(state, job));
   }
   return false;
 }

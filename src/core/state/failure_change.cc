@@ -23,7 +23,7 @@ auto find_failing_place(Places& places, PeerId peer, const std::string& device) 
 
 bool can_be_steered(const JobRecord& job) {
   const JobDescription& asked = *job.description;
-  return job.feature_level() >= decltype(job.failure_history)::added_in &&
+  return !job.rules->has_no_failure_history &&
          (asked.retries > 0 || is_service(asked) || std::holds_alternative<Array>(asked.shape));
 }
 

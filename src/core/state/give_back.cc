@@ -12,7 +12,7 @@ namespace gpl {
 void GiveBack::update(const Context& context, const PlacedTasks& placed, const GiveBack& of_holder,
                       const HasEnded& has_ended) {
   const ClusterState& state = context.view.state;
-  if (const JobRecord& job = *state.find_job(placed.job); job.gang && !may_return_nodes(job))
+  if (const JobRecord& job = *state.find_job(placed.job); job.gang && job.rules->keeps_nodes)
     return;
   check_cards(context, placed, !deadline_);
   if (!deadline_) deadline_ = context.view.clocks.now + context.options.give_back_after;
@@ -62,11 +62,8 @@ void GiveBack::check_cards(const Context& context, const PlacedTasks& placed, bo
   if (is_new)
     had_room_ = placed.name.attempt < context.first_own ||
                 !lacks_gpu_room(recorded, allocation, asked, true);
-  const bool records_use =
-      view.state.feature_level() >= decltype(Accelerator::outside_bytes)::added_in;
   const auto is_unfit = [&](const PeerOffer& offer) {
-    return lacks_a_card(offer, allocation) ||
-           (records_use && lacks_gpu_room(offer, allocation, asked, had_room_));
+    return lacks_a_card(offer, allocation) || lacks_gpu_room(offer, allocation, asked, had_room_);
   };
   is_returned_ = is_returned_ || is_unfit(recorded);
   is_paused_ = is_returned_ || (context.offer && is_unfit(*context.offer));

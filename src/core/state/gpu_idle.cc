@@ -70,7 +70,6 @@ GpuIdleWatch::Actions GpuIdleWatch::step(const ClusterState& state, const Clocks
   Actions actions;
   std::map<PlacingName, IdlePeriod> before = std::exchange(periods_, {});
   if (clocks.now - std::exchange(sampled_at_, clocks.now) > max_idle_sample_gap) before.clear();
-  if (state.feature_level() < command::SetGpuIdleness::added_in) return actions;
   std::optional<std::map<AttemptId, JobId>> stops;
   for (const AttemptId id : state.placed_on(self_)) {
     const PlacedTasks& placed = *state.find_placed(id);

@@ -25,7 +25,7 @@ bool is_spawned_call(const JobSpec& spec) {
 
 bool is_attached_call(const JobRecord& job) {
   const JobSpec& spec = job.description->spec;
-  return spec.calls && job.feature_level() >= spawn_record_level && !is_spawned_call(spec);
+  return spec.calls && !job.rules->hides_spawn && !is_spawned_call(spec);
 }
 
 ItemKind output_kind(const JobRecord& job) {

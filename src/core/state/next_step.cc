@@ -13,7 +13,7 @@ static bool is_to_be_retried(const JobDescription& job, const Outcome& outcome) 
 }
 
 bool follows_restarts(const JobRecord& job) {
-  return is_actor(job.description->spec) && job.feature_level() >= 4;
+  return is_actor(job.description->spec) && !job.rules->ignores_restarts;
 }
 
 bool ends_if_preempted(const JobRecord& job) {

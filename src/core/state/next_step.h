@@ -29,9 +29,9 @@ NextStep next_step(const JobRecord& job, const AttemptEnd& end, RetriedTasks att
 Instant retry_time(Instant now, std::uint32_t attempts, const Outcome& outcome);
 
 inline bool is_success(const Outcome& outcome) { return outcome == Outcome{Exited{0}}; }
-/// From level 4 on, an actor's `restarts`, which are its retries, decide whether it is rebuilt.
+/// An actor's `restarts`, which are its retries, decide whether it is rebuilt.
 bool follows_restarts(const JobRecord& job);
-/// Under `gpl run`, --preemptible and pools take precedence over --no-requeue, as in gpl 0.2.0.
+/// Under `gpl run`, --preemptible and pools take precedence over --no-requeue.
 bool ends_if_preempted(const JobRecord& job);
 
 }  // namespace gpl

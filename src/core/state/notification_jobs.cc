@@ -39,7 +39,7 @@ void queue_notifications(State& state, const Applied& applied, Instant at) {
     if (description.notify->empty()) continue;
     const JobRecord& subject = *state.jobs.find(id);
     if (is_former_member(*state.roster, *subject.submitter.person, at)) continue;
-    JobRecord job;
+    JobRecord job = new_job(state);
     job.id = state.counters.next_job;
     ++state.counters.next_job.value;
     job.request = {~subject.request.high, subject.request.low};
@@ -47,7 +47,6 @@ void queue_notifications(State& state, const Applied& applied, Instant at) {
     job.submitter = subject.submitter;
     job.description = std::make_shared<const JobDescription>(notification_for(id, description));
     job.submitted_at = at;
-    job.submitted_at_level = state.counters.feature_level;
     Applied unused;
     StateChange(state, unused, at).add_job(std::move(job));
   }

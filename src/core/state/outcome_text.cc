@@ -3,35 +3,31 @@
 #include "gpl/core/members.h"
 
 namespace gpl::outcome_text {
-namespace {
 
-constexpr FeatureLevel reworded_in = 3;
-
-}  // namespace
-
-std::string peer_unreachable(FeatureLevel level, const std::string& peer) {
-  return peer + (level < reworded_in ? " is out of reach" : " became unreachable");
+std::string peer_unreachable(const ReplayRules& rules, const std::string& peer) {
+  return peer + (rules.has_first_wording ? " is out of reach" : " became unreachable");
 }
 
-std::string peer_removed(FeatureLevel level, const std::string& peer) {
-  return peer + (level < reworded_in ? " was given up" : " was removed from the cluster");
+std::string peer_removed(const ReplayRules& rules, const std::string& peer) {
+  return peer + (rules.has_first_wording ? " was given up" : " was removed from the cluster");
 }
 
-std::string lease_expired(FeatureLevel level) {
-  return level < reworded_in ? "its lease is over"
-                             : "its peer was unreachable until the lease expired";
+std::string lease_expired(const ReplayRules& rules) {
+  return rules.has_first_wording ? "its lease is over"
+                                 : "its peer was unreachable until the lease expired";
 }
 
-std::string not_started_after_loss(FeatureLevel level, const std::string& cause) {
-  if (level < reworded_in) return "not begun: " + cause + " (on-loss is fail)";
+std::string not_started_after_loss(const ReplayRules& rules, const std::string& cause) {
+  if (rules.has_first_wording) return "not begun: " + cause + " (on-loss is fail)";
   return "another task was lost (" + cause + "), and the job has --on-loss fail";
 }
 
-std::string dependency_unmet(FeatureLevel level, const Dependency& dependency, bool has_failed) {
+std::string dependency_unmet(const ReplayRules& rules, const Dependency& dependency,
+                             bool has_failed) {
   const std::string number = std::to_string(dependency.job.value);
   const std::string condition = number + ":" + std::string(enumerator_name(dependency.after));
   const std::string result = "job " + number + (has_failed ? " failed" : " did not fail");
-  if (level < reworded_in)
+  if (rules.has_first_wording)
     return result + ", and the job was to start after it only if it ends otherwise (" + condition +
            ")";
   // A job that has failed leaves :fail unmet only if it never ran.

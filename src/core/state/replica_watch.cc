@@ -55,8 +55,7 @@ std::optional<command::SetReadiness> ReplicaWatch::readiness_change(const Contex
 /// --min-ready.
 bool ReplicaWatch::is_on_trial(const Context& context, const JobRecord& job) {
   const ReplicaState& replica = *context.placed.replica;
-  if (context.view.state.feature_level() < decltype(replica.is_on_trial)::added_in ||
-      job.service_state().replaces == JobId{} || (replica.first_ready_at && !*replica.is_on_trial))
+  if (job.service_state().replaces == JobId{} || (replica.first_ready_at && !*replica.is_on_trial))
     return false;
   if (!is_ready_) return *replica.is_on_trial;
   if (!ready_since_) ready_since_ = context.view.clocks.now;

@@ -9,9 +9,7 @@
 namespace gpl {
 namespace {
 
-bool has_run_record(const JobRecord& job) {
-  return job.feature_level() >= decltype(JobRecord::setups)::added_in;
-}
+bool has_run_record(const JobRecord& job) { return !job.rules->has_no_run_record; }
 
 AttemptSetup describe_setup(const State& state, const PlacedTasks& placed) {
   const PeerOffer& offer = state.peers.find(placed.peer)->offer;

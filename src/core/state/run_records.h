@@ -5,7 +5,7 @@
 
 #include "core/state/state.h"
 
-/// Maintains JobRecord::setups and JobRecord::packages, for jobs of level 4 and later.
+/// Maintains JobRecord::setups and JobRecord::packages.
 namespace gpl::run_records {
 
 /// Records the assignment's setup unless it has one, and returns it as in PlacedTasks::setup.

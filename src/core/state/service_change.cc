@@ -331,7 +331,7 @@ void ServiceChange::remove_unwanted(JobId id) {
         (is_active_service(&job(id)) ? is_leaving(placed) : placed.replica->is_draining) &&
         !service_of(*job(id).description)->has_loss_policy)
       change_.lose({{attempt, {task, task}}},
-                   outcome_text::peer_unreachable(state_.counters.feature_level, peer.offer.name));
+                   outcome_text::peer_unreachable(state_.rules, peer.offer.name));
   }
   if (is_active_service(&job(id))) return;
   write(id).reservations.clear();
@@ -348,7 +348,6 @@ bool ServiceChange::try_reservation(JobId id, const ReplicaReservation& reservat
   const PeerRecord* peer = state_.peers.find(placing.peer);
   if (peer == nullptr || peer->down_at || !peer->offer.closed.empty()) return false;
   wait_until(id, task, {});
-  // Below level 4, offers have no outside use.
   if (lacks_gpu_room(peer->offer, placing.allocation, job(id).description->requirement, false))
     return false;
   // A hold does not prevent a rollback.

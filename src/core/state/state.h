@@ -246,7 +246,17 @@ struct State {
   Accounts accounts;
   PartedTable<PoolRecord> pools;
   StateIndex index;
+  RulesOfLevel rules_of_level = [](std::uint32_t) { return ReplayRules(); };
+  ReplayRules rules;  ///< of the level in `counters`
 };
+
+/// Returns an empty record with the rules of a job that is added now.
+inline JobRecord new_job(const State& state) {
+  JobRecord job;
+  job.rules = state.rules.job;
+  if (state.rules.records_job_level) job.submitted_at_level = state.counters.feature_level;
+  return job;
+}
 
 struct FrozenTables {
   StateCounters counters;

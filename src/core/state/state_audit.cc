@@ -13,7 +13,6 @@
 #include "core/state/state_change.h"
 #include "core/state/stored_tasks.h"
 #include "gpl/core/command.h"
-#include "gpl/core/levels.h"
 #include "gpl/core/session_edits.h"
 #include "gpl/core/text.h"
 
@@ -43,11 +42,8 @@ Status for_all(const PartedTable<Record>& table, F&& check) {
 }
 
 Status audit_counters(const StateCounters& counters) {
-  if (counters.feature_level > newest_feature_level)
-    return Error{Code::unsupported, "it uses feature level " +
-                                        std::to_string(counters.feature_level) +
-                                        ", but this version of gpl supports levels up to " +
-                                        std::to_string(newest_feature_level)};
+  if (counters.feature_level > current_level)
+    return Error{Code::unsupported, "a newer gpl wrote it"};
   if (counters.feature_level == 0) return wrong("its feature level is 0");
   if (!validate(*counters.history).ok()) return wrong("its history limits are out of range");
   if (counters.next_job == JobId{} || counters.next_job.value > last_id ||
@@ -122,8 +118,6 @@ Status audit_job(const State& state, const JobRecord& job) {
   if (job.description == nullptr) return wrong(name_of_job(job.id) + " has no description");
   Status valid = validate_recorded(job);
   if (!valid.ok()) return wrong(name_of_job(job.id) + ": " + valid.error().message);
-  if (std::max(levels::of(job), job.feature_level()) > state.counters.feature_level)
-    return wrong(name_of_job(job.id) + " is above the feature level");
   if (is_gang_array(*job.description)
           ? job.gang || job.batch != 1 || job.task_gangs->size() != job.under_way_count
           : !job.task_gangs->empty())
@@ -208,8 +202,7 @@ Status audit_tasks(const State& state, std::map<JobId, Counts>& counts) {
 
 Status audit_stored_row(const State& state, const StoredTasks& row) {
   const JobRecord& job = *state.jobs.find(row.job);
-  if (job.feature_level() < StoredPart::added_in || levels::of(row) > state.counters.feature_level)
-    return wrong(name_of_job(job.id) + " has stored tasks, which are above its feature level");
+  if (job.rules->has_no_rows) return wrong(name_of_job(job.id) + " must not have stored tasks");
   if (row.placing.attempt == AttemptId{} || row.placing.attempt >= state.counters.next_attempt ||
       row.placing.epoch > state.counters.epoch)
     return wrong("stored tasks of " + name_of_job(job.id) + " name an unknown assignment");
@@ -283,8 +276,7 @@ Status audit_allocation(const PlacedTasks& placed, const JobRecord& job, Held& h
     return wrong(name + " still holds the resources that it has freed");
   const auto limit = limit_of(*job.description);
   // A limit that was lowered leaves running tasks alone.
-  if (limit && ++held.counts[job.id] > *limit &&
-      job.feature_level() < decltype(JobChange::task_limit)::added_in)
+  if (limit && ++held.counts[job.id] > *limit && job.rules->has_fixed_task_limit)
     return wrong(name + " exceeds its array's limit of " + counted(*limit, "concurrent task"));
   PeerLoad& load = held.loads[placed.peer];
   for (const DeviceClaim& claim : placed.allocation.devices) {
@@ -319,11 +311,6 @@ Status audit_placed(const State& state, std::map<JobId, Counts>& counts) {
     if (is_service(*job->description) ? placed.tasks.front().first != placed.tasks.back().last
                                       : !placed.replica.is_default())
       return wrong(name + " is not a valid replica");
-    // An ephemeral worker, which may have left since, can hand back any job. So can an eviction.
-    if (*placed.is_preempted && !*job->description->preemptible && !state.roster->is_in_use() &&
-        state.counters.feature_level < command::Evict::added_in &&
-        placed.idleness->stage != GpuIdleness::Stage::stopping)
-      return wrong(name + " is preempted, but its job is not preemptible");
     for (const TaskRange& range : placed.cancelled)
       if (common_tasks(placed.tasks, range) != std::vector{range})
         return wrong(name + " cancels tasks that it does not contain");
@@ -398,16 +385,13 @@ Status audit(const State& state) {
   });
   if (!sums.ok()) return sums;
   if (Status stored = audit_stored(state); !stored.ok()) return stored;
-  if (state.counters.feature_level < AccountsPart::added_in && !state.accounts.freeze().empty())
-    return wrong("its accounts are above the feature level");
   Status fenced = audit_fenced(state);
   if (!fenced.ok()) return fenced;
   if (state.peers.find(PeerId{}) != nullptr) return wrong("it has a peer with ID 0");
   return for_all(state.peers, [&](const PeerRecord& peer) -> Status {
     for (const AccessRule& rule : *peer.rules)
       if (!validate(rule).ok()) return wrong("a peer has an invalid access rule");
-    if (levels::of(peer) <= state.counters.feature_level) return success();
-    return wrong("the offer of a peer is above the feature level");
+    return success();
   });
 }
 

@@ -303,7 +303,7 @@ constexpr std::size_t max_cause_bytes = 200;
 RefusedBy paused_by(const JobRecord& job, PeerId peer, const Outcome& outcome, Instant now) {
   constexpr Duration longest = seconds(30);
   constexpr std::uint32_t max_doublings = 5;
-  if (job.feature_level() < decltype(RefusedBy::repeats)::added_in) return {peer, now + longest};
+  if (job.rules->has_fixed_pause) return {peer, now + longest};
   RefusedBy refusal{peer, {}};
   const auto earlier = std::ranges::find(job.refused_by, peer, &RefusedBy::peer);
   if (earlier != job.refused_by.end() && earlier->until && now < *earlier->until + longest) {
@@ -432,7 +432,7 @@ void StateChange::take_end(const Part& part, const TasksEnd& end) {
                               !std::holds_alternative<TimedOut>(end.outcome) &&
                               !ends_if_preempted(*state_.jobs.find(placed.job));
     const bool is_returned = end.refusal == TasksEnd::Refusal::given_back &&
-                             may_return_nodes(*state_.jobs.find(placed.job));
+                             !state_.jobs.find(placed.job)->rules->keeps_nodes;
     return GangChange(*this).end_node(
         part, end.outcome,
         is_preempted || is_returned || awaits_build || may_begin_elsewhere(part, end));
@@ -569,9 +569,8 @@ void StateChange::lose_recorded(const std::vector<Part>& parts, const Lost& lost
       failed.insert(placed.job);
   }
   for (const JobId job : failed)
-    end_rest(job, FailedToStart{0, 125,
-                                outcome_text::not_started_after_loss(state_.counters.feature_level,
-                                                                     lost.why)});
+    end_rest(job,
+             FailedToStart{0, 125, outcome_text::not_started_after_loss(state_.rules, lost.why)});
 }
 
 /// A job that must not lose an attempt, or has failed too often: what has not begun never will,
@@ -653,8 +652,7 @@ void StateChange::finish(JobRecord& job) {
   job.end_number = state_.index.ends.empty() ? 1 : state_.index.ends.rbegin()->first + 1;
   state_.index.end(job);
   JobDescription row = abridged(*job.description);
-  if (const JobSpec& spec = job.description->spec;
-      job.feature_level() >= spawn_record_level && is_spawned_call(spec))
+  if (const JobSpec& spec = job.description->spec; !job.rules->hides_spawn && is_spawned_call(spec))
     row.spec.outputs = {*std::ranges::find_if(spec.outputs, is_value_path)};
   if (row != *job.description) {
     applied_.abridged.emplace_back(job.id, *job.description);
@@ -678,9 +676,8 @@ void StateChange::wake_dependent(JobId id) {
       continue;
     return end_waiting(
         id, tasks_of(job.description->shape),
-        FailedToStart{0, 125,
-                      outcome_text::dependency_unmet(state_.counters.feature_level, dependency,
-                                                     on.failed_count > 0)});
+        FailedToStart{
+            0, 125, outcome_text::dependency_unmet(state_.rules, dependency, on.failed_count > 0)});
   }
   if (has_task_dependencies(job)) unblock(id, tasks_of(job.description->shape));
   review(id);
@@ -691,8 +688,7 @@ void StateChange::unblock(JobId id, TaskRange among) {
     if (unmet != nullptr) {
       end_waiting(
           id, tasks,
-          FailedToStart{
-              0, 125, outcome_text::dependency_unmet(state_.counters.feature_level, *unmet, true)});
+          FailedToStart{0, 125, outcome_text::dependency_unmet(state_.rules, *unmet, true)});
       continue;
     }
     take_runs(state_.waiting, id, tasks, once_unblocked);

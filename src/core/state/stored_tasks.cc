@@ -11,7 +11,7 @@
 namespace gpl {
 namespace {
 
-bool has_stored_tasks(const JobRecord& job) { return job.feature_level() >= StoredPart::added_in; }
+bool has_stored_tasks(const JobRecord& job) { return !job.rules->has_no_rows; }
 
 /// Calls `visit` with each run of the job that overlaps `range`, clipped to it.
 template <class Run, class Visit>
@@ -54,8 +54,7 @@ void replace_rows(State& state, const StoredTasks& row) {
 }
 
 bool tracks_earlier_attempts(const State& state, const JobRecord& job) {
-  return state.counters.feature_level >= decltype(JobRecord::earlier_attempts)::added_in &&
-         !is_service(*job.description);
+  return !state.rules.drops_earlier_files && !is_service(*job.description);
 }
 
 /// Moves the rows that left files to JobRecord::earlier_attempts, before they are replaced.

@@ -9,7 +9,6 @@
 #include "gpl/core/notification.h"
 #include "gpl/core/service.h"
 #include "gpl/core/session_edits.h"
-#include "gpl/core/upgrade.h"
 
 namespace gpl {
 namespace {
@@ -159,24 +158,12 @@ bool Worker::set_in_use(Moment now, const Fence& fence, bool is_in_use) {
   return known != known_.end() && known->second.replica.used(now);
 }
 
-void Worker::offers(PeerOffer offer) {
-  // The leader cannot raise the cluster's level until a renewal confirms support for it.
-  if (offer.feature_level != (offer_ ? offer_->feature_level : first_feature_level)) ask_at_ = {};
-  offer_ = std::move(offer);
-  logged_level_ = 0;
-}
-
-/// Requires an offer.
-const PeerOffer& Worker::offer_for_log(const ClusterState& state) {
-  if (std::exchange(logged_level_, state.feature_level()) != state.feature_level())
-    logged_offer_ = reduced_to(*offer_, logged_level_);
-  return logged_offer_;
-}
+void Worker::offers(PeerOffer offer) { offer_ = std::move(offer); }
 
 bool Worker::is_offer_recorded(const ClusterState& state) {
   const PeerRecord* record = state.find_peer(self_);
   return offer_ && record != nullptr && record->life == life_ && !record->down_at &&
-         record->offer == offer_for_log(state);
+         record->offer == *offer_;
 }
 
 void Worker::joined_anew(std::uint64_t epoch) {
@@ -237,9 +224,7 @@ void Worker::evict_without_cluster(const WorkerView& view) {
 
 /// This precedes the report of the attempt's end, which would otherwise count as a cancellation.
 void Worker::report_eviction(const WorkerView& view, const PlacedTasks& placed) {
-  if (!offer_ || (offer_->deadlines->empty() && evicted_by_.empty()) || !can_evict(placed) ||
-      view.state.feature_level() < command::Evict::added_in)
-    return;
+  if (!offer_ || (offer_->deadlines->empty() && evicted_by_.empty()) || !can_evict(placed)) return;
   const Instant now = view.clocks.at;
   std::optional<Eviction> drain =
       find_drain(*offer_, *view.state.find_job(placed.job)->description, placed.allocation, now);
@@ -257,8 +242,6 @@ void Worker::ask(Moment now) {
   asked_at_ = now;
   ++unanswered_;
   output_.ask = Renew{number_, now};
-  if (offer_ && offer_->feature_level > first_feature_level)
-    output_.ask->feature_level = offer_->feature_level;
 }
 
 void Worker::take_answers(const WorkerView& view) {
@@ -326,7 +309,7 @@ void Worker::compare(const WorkerView& view, const PlacedTasks& placed) {
       });
   const JobRecord& job = *view.state.find_job(placed.job);
   const bool has_checkpoint = takes_checkpoints(job);
-  const bool reports_results = job.feature_level() >= decltype(TasksEnd::results)::added_in;
+  const bool reports_results = !job.rules->has_no_rows;
   if (hand_back_ && !*placed.is_preempted && !is_service(*job.description)) {
     report(command::Preempt{placed.name, view.clocks.at});
     is_urgent_ = true;
@@ -479,7 +462,6 @@ bool Worker::is_only_saving(const PlacedTasks& placed, bool must_succeed) const 
 
 void Worker::free_resources(const WorkerView& view, const std::vector<AttemptId>& assignments) {
   const ClusterState& state = view.state;
-  if (state.feature_level() < command::FreeResources::added_in) return;
   const PeerRecord& self = *state.find_peer(self_);
   // A new incarnation starts nothing until the earlier outcomes have been reported.
   if (self.life != life_ || self.down_at) return;
@@ -566,8 +548,7 @@ void Worker::settle_unknown(const WorkerView& view, const PlacedTasks& placed, T
   // The state ends a cancelled task as Cancelled either way, and learns from Lost that it may have
   // started. In a gang, Lost would replace the failure that caused the cancellation.
   const JobRecord& job = *view.state.find_job(placed.job);
-  const bool reports_loss =
-      job.feature_level() >= StoredPart::added_in && !is_gang(*job.description);
+  const bool reports_loss = !job.rules->has_no_rows && !is_gang(*job.description);
   for (TaskId task = tasks.first; task <= tasks.last;) {
     TaskRange alike{task, tasks.last};
     const bool is_cancelled = has_task(placed.cancelled, task);
@@ -671,9 +652,7 @@ void Worker::report_ends(const WorkerView& view, const PlacedTasks& placed,
 Duration Worker::delay_of(const WorkerView& view, const Fence& fence) const {
   constexpr Duration min_delay = seconds(2);
   const auto known = known_.find(fence);
-  if (view.state.feature_level() < decltype(command::Report::delay)::added_in ||
-      known == known_.end() || !known->second.ended)
-    return {};
+  if (known == known_.end() || !known->second.ended) return {};
   const EndedAttempt& ended = *known->second.ended;
   if (!ended.started_at || std::holds_alternative<Lost>(ended.outcome)) return {};
   const Duration delay = view.clocks.at - std::max(ended.at, *ended.started_at);
@@ -731,8 +710,8 @@ void Worker::report_self(const WorkerView& view) {
     const Moment limit = known.told_to_end.value_or(view.clocks.now) + options_.ending_limit;
     if (view.clocks.now < limit) return wake(limit);
   }
-  report(command::PeerUp{self_, life_, record != nullptr ? record->life : "",
-                         offer_for_log(view.state), view.clocks.at});
+  report(command::PeerUp{self_, life_, record != nullptr ? record->life : "", *offer_,
+                         view.clocks.at});
   is_urgent_ = true;
 }
 

@@ -47,7 +47,7 @@ bool needs_rerun(wire::MissingFiles::Cause cause) {
 
 Result<TaskRanges> tasks_with_missing_files(client::Session& session, const wire::JobSummary& job,
                                             const client::Voice& voice) {
-  if (job.submitted_at_level.is_default()) {
+  if (*job.has_no_rows) {
     voice.say("--missing skips " + name_of_job(job.id) +
               ": it was submitted before the cluster kept records of output files");
     return TaskRanges();

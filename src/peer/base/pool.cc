@@ -31,6 +31,7 @@ void Pool::submit(const Ticket& ticket, Task work, Task done, Length length) {
 void Pool::submit(Task work, Length length) { add({{}, std::move(work), {}}, length); }
 
 void Pool::add(Work work, Length length) {
+  ++pending_;
   {
     const std::lock_guard lock(mutex_);
     (length == Length::brief ? brief_ : lengthy_).push_back(std::move(work));
@@ -48,6 +49,7 @@ void Pool::run() {
     lock.unlock();
     work.work();
     finish(std::move(work));
+    --pending_;
     lock.lock();
     // Lengthy work that waits for this is taken by this thread: it looks before it sleeps.
     if (length == Length::lengthy) --lengthy_running_;

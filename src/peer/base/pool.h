@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <condition_variable>
 #include <cstddef>
 #include <deque>
@@ -61,6 +62,9 @@ class Pool {
     submit(ticket, std::move(task), std::move(told), length);
   }
 
+  /// The number of tasks that are waiting or running.
+  std::size_t pending() const { return pending_; }
+
   template <class Work, class Done>
   static std::pair<Task, Task> with_answer(Work work, Done done) {
     const auto answer = std::make_shared<std::optional<std::invoke_result_t<Work&>>>();
@@ -94,6 +98,7 @@ class Pool {
   posix::Loop& loop_;
   const unsigned most_lengthy_;  // at a time
   std::shared_ptr<Ends> ends_ = std::make_shared<Ends>();
+  std::atomic<std::size_t> pending_ = 0;
   std::mutex mutex_;  // of all below but the threads
   std::condition_variable wake_;
   std::deque<Work> brief_;

@@ -140,7 +140,7 @@ void set_quota(const UsageContext& context, ClientSession& session, const OpenQu
                const wire::SetQuota& asked);
 void set_history_limits(const UsageContext& context, ClientSession& session,
                         const OpenQuestion& question, const wire::SetHistoryLimits& asked);
-void report_usage(const UsageContext& context, ClientSession& session, const OpenQuestion& question,
+void report_usage(ClientSession& session, const OpenQuestion& question,
                   const wire::AskUsage& asked);
 /// Responds once the command has been applied or refused.
 void propose_setting(const UsageContext& context, ClientSession& session,

@@ -7,13 +7,11 @@
 #include "gpl/core/owner.h"
 #include "gpl/core/text.h"
 #include "gpl/core/unknown_queue.h"
-#include "gpl/core/upgrade.h"
 #include "gpl/core/worker_role.h"
 #include "gpl/posix/descendants.h"
 #include "gpl/probe/machine.h"
 #include "gpl/wire/codec.h"
 #include "gpl/wire/frame.h"
-#include "gpl/wire/hello.h"
 #include "peer/clients/jobs/admission.h"
 #include "peer/clients/members/device_history.h"
 
@@ -60,6 +58,13 @@ class RelayedAnswer : public AnsweringWith<SessionContext> {
   wire::Question body_;
   FarSessions::Number number_ = 0;
 };
+
+Error outdated_client(const wire::Hello& hello) {
+  return {Code::unsupported,
+          "the peer runs gpl " GPL_VERSION ", but this client is gpl " + hello.version +
+              ". Upgrade the client: install gpl " GPL_VERSION
+              ", or in a Python environment run 'pip install gpulayer-" GPL_VERSION "-*.whl'"};
+}
 
 template <class... Requests>
 bool holds_any(const wire::Question& request) {
@@ -248,7 +253,7 @@ void ClientSession::take(std::string_view payload) {
     return;
   }
   const OpenQuestion question = opened(number, body);
-  // A job that is admitted now would silently lose every field above the first feature level.
+  // A job would be judged against a cluster without resources.
   if (context_.is_settling() && (std::holds_alternative<wire::SubmitJob>(body) ||
                                  std::holds_alternative<wire::AskExplanation>(body)))
     return answer(question, wire::Again{"the worker is still starting"});
@@ -292,22 +297,21 @@ OpenQuestion ClientSession::opened(std::uint32_t number, const wire::Question& b
 }
 
 void ClientSession::greet(const OpenQuestion& question, const wire::Hello& hello) {
-  const std::optional<FeatureLevel> level = wire::common_level(hello);
+  if (!hello.is_compatible()) {
+    // The side with the later release knows the upgrade step, and words the message.
+    hello.newest_protocol > wire::protocol ? answer(question, wire::Hello{})
+                                           : refuse(question, outdated_client(hello));
+    return close_soon();
+  }
   if (caller_.rights == Caller::Rights::none) {
-    level_ = level.value_or(first_feature_level);
     answer(question, caller_.refusal);
     return close_soon();
   }
-  level_ = level.value_or(first_feature_level);
-  wire::Hello own = wire::own_hello();
-  if (const ClusterState* state = context_.replicated.known_state();
-      state != nullptr && !caller_.is_peer)
-    own.job_level = common_job_level(*state);
+  wire::Hello own;
   is_through_ssh_ = !caller_.remote && !hello.user->empty();
   if (is_through_ssh_)
     own.challenge = auth::bytes_of(challenge_.emplace(auth::draw_key_pair()).public_half);
   answer(question, std::move(own));
-  if (!level) return connection_->close_after_writing();
   if (!came_from_here()) user_name_ = hello.user->substr(0, JobDescription::max_submitted_by_bytes);
   greeted_ = true;
   hello_deadline_.cancel();
@@ -354,8 +358,7 @@ const std::string& ClientSession::user_name() {
   if (!submitter().person->empty()) return *submitter().person;
   const ClusterState* state = context_.replicated.state();
   if (!caller_.user_name.empty()) {
-    // gpl 0.2.0 knew directory users only by number, and a quota that was set then must still
-    // apply.
+    // A quota that is stored under a directory user's number still applies.
     user_name_ = "uid " + std::to_string(submitter().uid);
     const ClusterState* known = context_.replicated.known_state();
     const bool has_old_quota =
@@ -395,12 +398,7 @@ void ClientSession::answer(const OpenQuestion& question, wire::Answer answer) {
   reads_.finished(question);
   actions_.answered(question, answer);
   const wire::PeerMessage message{question, std::move(answer)};
-  Result<ByteChain> encoded = wire::encode_reply<ByteChain>(message, level_);
-  if (!encoded.ok())
-    return refuse(question, Error{Code::unsupported, "this client is too old for the response: " +
-                                                         encoded.error().message +
-                                                         ". Upgrade it to gpl " GPL_VERSION});
-  ByteChain payload = std::move(encoded).value();
+  ByteChain payload = wire::encode_chain(message);
   if (payload.size() > wire::frame_limit_bytes)
     return refuse(question,
                   Error{Code::too_large, "response too large (" + format_file_size(payload.size()) +

@@ -59,7 +59,6 @@ class ClientSession {
   bool owns(const JobRecord& job) const;
   /// The name to record with this client's jobs; "" if a remote client reported none.
   const std::string& user_name();
-  FeatureLevel level() const { return level_; }
   /// By the Unix socket of the peer's own machine.
   bool came_from_here() const { return caller_.submitter.client.empty(); }
   /// Whether the client process descends from a keeper. A local run has a job number too.
@@ -142,8 +141,7 @@ class ClientSession {
   std::optional<bool> is_from_job_;
   std::optional<auth::KeyPair> challenge_;
   std::set<Submitter> other_logins_;
-  FeatureLevel level_ = first_feature_level;  ///< agreed with the client; replies are reduced to it
-  bool hello_is_due_ = false;                 ///< by a deadline
+  bool hello_is_due_ = false;  ///< by a deadline
   posix::Timer hello_deadline_;
   posix::Timer close_deadline_;
   posix::Timer next_reads_;

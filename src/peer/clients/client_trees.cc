@@ -68,10 +68,7 @@ void ClientTrees::refuse_as_full(const OpenQuestion& question, const Error& shor
 void ClientTrees::start_forward(const Requirement& needs, std::uint64_t bytes) {
   const SessionContext& cluster = session_.context_;
   const ClusterState* state = cluster.replicated.state();
-  if (state == nullptr ||
-      state->feature_level() < decltype(wire::AskChunks::forward_for)::added_in ||
-      !validate(needs).ok())
-    return;
+  if (state == nullptr || !validate(needs).ok()) return;
   JobDescription job;
   job.requirement = needs;
   job.submitted_by = session_.user_name();

@@ -56,9 +56,8 @@
 #include "peer/storage/tree_pulls.h"
 
 /// The components that each request handler uses, named after its source file. RequestRouter owns
-/// these structs. `is_settling` says whether this peer is new, so that the cluster may still lack
-/// its feature level or full offer. `ticket` guards work that continues after its session has
-/// ended.
+/// these structs. `is_settling` says whether this peer is new, so that the state may still lack its
+/// offer. `ticket` guards work that continues after its session has ended.
 namespace gpl::peer {
 
 class ClientSession;
@@ -230,6 +229,8 @@ struct StatisticsContext {
   const LocalPeer& local;
   ReplicatedState& replicated;
   QueueCounters& counters;
+  const Pool& pool;
+  const Replicator& replicator;
 };
 
 struct DataContext {
@@ -259,7 +260,6 @@ struct RosterContext {
 
 struct UsageContext {
   ReplicatedState& replicated;
-  std::function<bool()> is_settling;
 };
 
 struct PeersContext {
@@ -296,7 +296,6 @@ struct PoolsContext {
   PeerNames& names;
   ReplicatedState& replicated;
   PoolDrivers& pools;
-  std::function<bool()> is_settling;
 };
 
 struct TreesContext {

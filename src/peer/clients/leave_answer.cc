@@ -152,7 +152,7 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
     const auto visit = [this, remaining](const JobRecord& job) {
       remaining->add(*context().replicated.known_state(), job);
       if (!job.has_ended()) add_unreported(*remaining, job.id);
-      if (job.feature_level() >= StoredPart::added_in) return;
+      if (!job.rules->has_no_rows) return;
       if (context().results.has_kept(job.id)) remaining->add_unrecorded(job.id, CopyKind::files);
       if (has_output_here(job.id)) remaining->add_unrecorded(job.id, CopyKind::output);
     };
@@ -182,8 +182,8 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
   /// Of two peers that leave together, the later one in the log must not rely on the other.
   bool awaits_announcement(const ClusterState& state) const {
     const PeerRecord* self = state.find_peer(context().local.identity.peer);
-    return state.feature_level() >= repair_level && self != nullptr && !*self->offer.is_leaving &&
-           !context().local.is_ephemeral && context().replicated.consensus().leader() != PeerId{} &&
+    return self != nullptr && !*self->offer.is_leaving && !context().local.is_ephemeral &&
+           context().replicated.consensus().leader() != PeerId{} &&
            context().local.loop.now() < progress_at_ + stall_timeout;
   }
 
@@ -200,7 +200,7 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
     const Moment now = context().local.loop.now();
     if (std::exchange(remaining_items_, remaining.count()) != remaining.count()) {
       progress_at_ = now;
-      tell({remaining.count(), {}});
+      answer(wire::HandingOver{remaining.count(), {}});
     }
     progress_at_ = std::max(progress_at_, context().replicator.served_at());
     return now < progress_at_ + (outlook == HandOverState::awaited ? stall_timeout : retry_timeout);
@@ -250,11 +250,11 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
       holdings_.push_back(*std::move(held));
   }
 
-  /// Below `spawn_record_level`, only a call's full description says whether it was spawned.
+  /// With JobRules::hides_spawn, only a call's full description says whether it was spawned.
   void identify_spawned_calls() {
     std::vector<JobId> calls;
     for (const JobHoldings& held : holdings_)
-      if (!held.value_directory.empty() && held.job.feature_level() < spawn_record_level)
+      if (!held.value_directory.empty() && held.job.rules->hides_spawn)
         calls.push_back(held.job.id);
     if (calls.empty()) return salvage();
     read_descriptions(calls, [this](const JobHistory::Descriptions& whole) {
@@ -300,17 +300,13 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
                      reason + "). Try again when that is fixed, or pass --force to delete them"});
   }
 
-  void tell(wire::HandingOver progress) {
-    if (session().level() >= wire::HandingOver::added_in) answer(std::move(progress));
-  }
-
   void leave() {
     context().leave(guarded([this](const Status& left) {
       if (!left.ok()) return stay(left.error());
       const std::vector<std::string> lost = last_copies_.losses();
       for (const std::string& line : lost)
         context().local.note("deleting the last copy of " + line);
-      if (!lost.empty()) tell({0, lost});
+      if (!lost.empty()) answer(wire::HandingOver{0, lost});
       answer(wire::Done{});
       session().close_after_writing();
     }));

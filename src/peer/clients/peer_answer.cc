@@ -6,7 +6,6 @@
 
 #include "gpl/core/eviction.h"
 #include "gpl/core/text.h"
-#include "gpl/core/upgrade.h"
 #include "gpl/posix/clock.h"
 #include "peer/clients/answers.h"
 
@@ -64,24 +63,6 @@ std::optional<PeerId> peer_to(const PeersContext& context, const char* what, Cli
 const PeerRecord* self_in(const PeersContext& context) {
   const ClusterState* state = context.replicated.state();
   return state != nullptr ? state->find_peer(context.local.identity.peer) : nullptr;
-}
-
-/// Refuses the request in a cluster that cannot record it.
-bool is_at_level(ClientSession& session, const OpenQuestion& question, FeatureLevel needed,
-                 const std::string& action) {
-  const ClusterState* state = session.state_for(question);
-  if (state == nullptr) return false;
-  const Status level = check_feature_level(*state, needed);
-  if (!level.ok())
-    session.refuse(question,
-                   Error{level.error().code, "cannot " + action + ": " + level.error().message});
-  return level.ok();
-}
-
-bool may_name_card(ClientSession& session, const OpenQuestion& question,
-                   const std::string& device) {
-  return device.empty() || is_at_level(session, question, decltype(Accelerator::drained)::added_in,
-                                       "drain or resume a single GPU");
 }
 
 /// Drains this machine or one card. If it waits, it ends when no task is left there, and a card is
@@ -270,12 +251,10 @@ class GiveUpAnswer : public AnsweringWith<PeersContext> {
 void drain_peer(const PeersContext& context, ClientSession& session, const OpenQuestion& question,
                 wire::DrainPeer& asked) {
   const auto peer = peer_to(context, "drain a peer", session, question, asked.peer);
-  if (!peer || !may_name_card(session, question, *asked.device)) return;
-  if (const std::optional<Duration>& deadline = *asked.deadline) {
-    if (*deadline < Duration{} || *deadline > longest_duration)
-      return session.refuse(question, Error{Code::invalid, "--deadline is out of range"});
-    if (!is_at_level(session, question, command::Evict::added_in, "set a deadline")) return;
-  }
+  if (!peer) return;
+  if (const std::optional<Duration>& deadline = *asked.deadline;
+      deadline && (*deadline < Duration{} || *deadline > longest_duration))
+    return session.refuse(question, Error{Code::invalid, "--deadline is out of range"});
   if (!session.caller().is_peer) asked.by = name_in_audit_trail(context.local, session);
   asked.by->resize(std::min(asked.by->size(), JobAction::max_text_bytes));
   asked.peer.clear();
@@ -302,7 +281,7 @@ void change_rules(const PeersContext& context, ClientSession& session, const Ope
 void resume_peer(const PeersContext& context, ClientSession& session, const OpenQuestion& question,
                  wire::ResumePeer& asked) {
   const auto peer = peer_to(context, "resume a peer", session, question, asked.peer);
-  if (!peer || !may_name_card(session, question, *asked.device)) return;
+  if (!peer) return;
   if (*peer != context.local.identity.peer)
     return session.hand_on(question, *peer, wire::ResumePeer{"", asked.device});
   session.work_on<ResumeAnswer>(question, context, *asked.device);

@@ -2,7 +2,6 @@
 #include <utility>
 
 #include "gpl/auth/join_ticket.h"
-#include "gpl/core/upgrade.h"
 #include "gpl/posix/clock.h"
 #include "peer/clients/answers.h"
 
@@ -84,9 +83,6 @@ void add_pool(const PoolsContext& context, ClientSession& session, const OpenQue
     return session.refuse(question, valid.error());
   const ClusterState* state = session.state_for(question);
   if (state == nullptr) return;
-  if (context.is_settling()) return session.answer(question, wire::Again{"the peer is starting"});
-  if (const Status level = check_feature_level(*state, command::ChangePool::added_in); !level.ok())
-    return session.refuse(question, level.error());
   if (state->find_pool(asked.id) != nullptr) return session.answer(question, wire::PoolText{});
   const PeerId self = context.local.identity.peer;
   context.pools.dry_run(

@@ -111,7 +111,8 @@ RequestRouter::RequestRouter(const LocalPeer& local, Cluster& cluster, Storage& 
                     execution.gpu_monitor(),
                     storage.disk(),
                     status_context_},
-      statistics_context_{local, cluster.replicated(), counters_},
+      statistics_context_{local, cluster.replicated(), counters_, storage.pool(),
+                          execution.replicator()},
       data_context_{local,          cluster.names(),    cluster.mesh(),     cluster.replicated(),
                     storage.data(), execution.lender(), execution.pythons()},
       members_context_{local, cluster.mesh(), cluster.replicated()},
@@ -121,7 +122,7 @@ RequestRouter::RequestRouter(const LocalPeer& local, Cluster& cluster, Storage& 
                       cluster.replicated(),
                       cluster.roster_sync(),
                       members_context_},
-      usage_context_{cluster.replicated(), is_settling},
+      usage_context_{cluster.replicated()},
       peers_context_{local,
                      cluster.news(),
                      cluster.mesh(),
@@ -145,7 +146,7 @@ RequestRouter::RequestRouter(const LocalPeer& local, Cluster& cluster, Storage& 
                      [&execution] { return execution.far_followers(); },
                      std::move(write_local_runs),
                      std::move(leave)},
-      pools_context_{local, cluster.names(), cluster.replicated(), pools_, is_settling},
+      pools_context_{local, cluster.names(), cluster.replicated(), pools_},
       trees_context_{
           local,           storage.disk(),     storage.pool(),  storage.pins(),   storage.pulls(),
           storage.trees(), storage.eviction(), storage.store(), storage.uploads()},
@@ -326,9 +327,7 @@ void RequestRouter::dispatch(ClientSession& session, const OpenQuestion& questio
           [&](const wire::AskPoolLog& asked) {
             read_pool_log(pools_context_, session, question, asked);
           },
-          [&](const wire::AskUsage& asked) {
-            report_usage(usage_context_, session, question, asked);
-          },
+          [&](const wire::AskUsage& asked) { report_usage(session, question, asked); },
           [&](const wire::ChangeRules& asked) {
             change_rules(peers_context_, session, question, asked);
           },

@@ -135,12 +135,7 @@ void open_tunnel(const TunnelContext& context, ClientSession& session, const Ope
   if (asked.peer != context.local.identity.peer)
     return session.work_on<RelayedTunnelAnswer>(question, context, asked);
 
-  KeeperLink& keeper = context.keeper;
-  if (!keeper.connected()) return postpone("the worker is starting");
-  if (keeper.level() < wire::to_keeper::FindListener::added_in)
-    return session.refuse(question, {Code::unsupported,
-                                     "the job runs under the keeper of an earlier "
-                                     "gpl, which cannot forward ports"});
+  if (!context.keeper.connected()) return postpone("the worker is starting");
   // The forward's routes may be out of date.
   if (is_service(*job.description) &&
       (is_leaving(*placed) || !context.ports.health_of(asked.attempt).is_ready))

@@ -190,10 +190,6 @@ void Cluster::applied(const Command& command, const Applied& result) {
     news_.changed(job);
   }
   if (std::holds_alternative<command::SetEpoch>(command)) note_epoch(state->epoch());
-  if (std::holds_alternative<command::SetFeatureLevel>(command)) {
-    local_.tell("the feature level is now " + std::to_string(state->feature_level()));
-    note_feature_level();
-  }
   news_.changed(JobNews::any_job);
   events_.state_changed.publish();
 }
@@ -203,7 +199,6 @@ void Cluster::restored() {
   if (state == nullptr) return;
   replicated_.set_ready(true);
   note_epoch(state->epoch());
-  note_feature_level();
   for (const PeerId peer : state->peers()) names_.learn(peer, state->find_peer(peer)->offer.name);
   news_.all_changed();
   events_.state_restored.publish(*state);
@@ -218,6 +213,12 @@ void Cluster::suspend() {
 /// them gives way.
 Status Cluster::recover() {
   constexpr unsigned drawn_bits = 20;
+  // That peer may belong to a majority that is still running the queue.
+  for (const wire::LinkHello& hello : mesh_->incompatible_peers())
+    if (!mesh_->roster().is_worker(hello.peer))
+      return Error{Code::unsupported, "cannot take over the cluster while " +
+                                          format_mismatch(hello, local_.identity.name) +
+                                          ". If that machine is off, try again in a minute"};
   const Result<std::uint64_t> drawn = posix::drawn_number();
   if (!drawn.ok()) return drawn.error();
   const std::uint64_t epoch =
@@ -242,14 +243,6 @@ void Cluster::note_epoch(std::uint64_t epoch) {
   if (Status written = write_epoch(local_.state_folder, epoch); !written.ok())
     local_.note(written.error().message);
   mesh_->set_epoch(epoch);
-}
-
-/// Dropping a link calls back into the consensus, which may be applying an entry right now.
-void Cluster::note_feature_level() {
-  local_.loop.at_end_of_turn(ticket_.guard([this] {
-    if (const ClusterState* state = replicated_.known_state())
-      mesh_->set_feature_level(state->feature_level());
-  }));
 }
 
 /// The cluster was taken over without this peer: what its log says since is void. It joins anew, as

@@ -75,7 +75,6 @@ class Cluster {
   void restored();
   void suspend();
   void note_epoch(std::uint64_t epoch);
-  void note_feature_level();
   void join_epoch(std::uint64_t epoch);
   void fail(const Error& error);
 

@@ -17,10 +17,9 @@ constexpr std::size_t max_chained_at_once = 16;
 /// A ticket or a pool comes before its workers, which read all earlier entries when they join.
 bool needs_log_key(const ClusterState& state) {
   const Roster& roster = state.roster();
-  return state.feature_level() >= roster_change::AddLogKey::added_in &&
-         (!roster.log_keys->empty() || !state.pools().empty() ||
-          std::ranges::count(roster.invitations, MemberRole::worker, &Invitation::role) > 0 ||
-          std::ranges::count(roster.members, MemberRole::worker, &MemberRecord::role) > 0);
+  return !roster.log_keys->empty() || !state.pools().empty() ||
+         std::ranges::count(roster.invitations, MemberRole::worker, &Invitation::role) > 0 ||
+         std::ranges::count(roster.members, MemberRole::worker, &MemberRecord::role) > 0;
 }
 
 SealedKey seal_key(const auth::KeyPair& pair, const PublicKey& reader) {
@@ -63,8 +62,7 @@ LogKeys::LogKeys(const LocalPeer& local, const MeshOptions& mesh, ReplicatedStat
     pairs_.emplace(shared_key_, *shared);
   events.command_applied.subscribe(ticket_, [this](const Command& command, const Applied&) {
     if (std::holds_alternative<command::ChangeRoster>(command) ||
-        std::holds_alternative<command::ChangePool>(command) ||
-        std::holds_alternative<command::SetFeatureLevel>(command))
+        std::holds_alternative<command::ChangePool>(command))
       reconcile_soon();
   });
   events.tick.subscribe(ticket_, [this] { reconcile(); });

@@ -92,8 +92,7 @@ void ReadBarrier::poll() {
     if (state != nullptr && (reads_.back().last_renewal == renewals_ ||
                              loop_.now() - renewed_at_ >= read_index_retry)) {
       renewed_at_ = loop_.now();
-      // Only the worker's renewals may raise the feature level.
-      replicated_.consensus().ask({++renewals_, renewed_at_, state->feature_level()});
+      replicated_.consensus().ask({++renewals_, renewed_at_});
     }
   }
   for (const auto& [done, is_current] : finished) done(is_current);

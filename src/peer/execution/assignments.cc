@@ -93,11 +93,7 @@ void Assignments::perform(WorkerOutput output) {
     deps_.keeper.send(wire::to_keeper::End{attempt, true});
   for (const auto& [attempt, job] : output.revoke) {
     deps_.preparation.stop(attempt);
-    // An earlier keeper cannot have been sent the job.
-    if (deps_.keeper.level() < decltype(wire::to_keeper::End::revokes)::added_in)
-      failed(attempt, Cancelled{});
-    else
-      deps_.keeper.send(wire::to_keeper::End{attempt, true, {}, job});
+    deps_.keeper.send(wire::to_keeper::End{attempt, true, {}, job});
   }
   for (const Fence& attempt : output.forget) {
     if (deps_.attempts.is_unheard_of(attempt)) {

@@ -64,8 +64,7 @@ void Checkpoints::look() {
     const auto [saving, is_new] = saving_.try_emplace(attempt, Saving{placed.job, {}});
     if (!is_new) continue;
     // The previous attempt's output had ended when its last save failed.
-    if (wish && troubles_.contains(job.id) && !is_spread(*job.description) &&
-        deps_.keeper.level() >= wire::to_keeper::Warn::added_in)
+    if (wish && troubles_.contains(job.id) && !is_spread(*job.description))
       deps_.keeper.send(wire::to_keeper::Warn{
           attempt,
           "the last checkpoint of an earlier attempt was not saved: " + troubles_.at(job.id)});
@@ -137,8 +136,7 @@ void Checkpoints::take(const Fence& attempt) {
       .follows_first_node = is_follower,
       .has_ended = saving.has_ended,
       .saves_outputs =
-          has_edits || (job.feature_level() >= decltype(JobRecord::earlier_attempts)::added_in &&
-                        !is_service(*job.description) && !job.description->spec.outputs.empty()),
+          has_edits || (!is_service(*job.description) && !job.description->spec.outputs.empty()),
       .has_resume_point = latest != nullptr && !has_only_edits(job, *latest),
       .saves_edits = has_edits,
       .skips_directory = saving.skips_directory,
@@ -257,8 +255,7 @@ void Checkpoints::copy_failed(const command::Checkpoint& checkpoint, const Error
 /// then changes nothing, and completes when its own state has the checkpoint.
 void Checkpoints::record(const command::Checkpoint& checkpoint) {
   const ClusterState* state = deps_.replicated.known_state();
-  if (state == nullptr || state->feature_level() < checkpoint_proof_level ||
-      !state->roster().is_worker(deps_.local.identity.peer))
+  if (state == nullptr || !state->roster().is_worker(deps_.local.identity.peer))
     return propose(checkpoint);
   const std::vector<PeerId> peers = deps_.mesh.trusted(deps_.replicated.consensus().facts().leader);
   if (peers.empty()) return record_later(checkpoint);
@@ -295,8 +292,7 @@ void Checkpoints::propose(const command::Checkpoint& checkpoint) {
 void Checkpoints::report_to_job(const Fence& attempt, const Status& how) {
   Saving& saving = saving_.at(attempt);
   const std::string failure = how.ok() ? "" : how.error().message;
-  if (saving.skips_directory || std::exchange(saving.reported, failure) == failure || how.ok() ||
-      deps_.keeper.level() < wire::to_keeper::Warn::added_in)
+  if (saving.skips_directory || std::exchange(saving.reported, failure) == failure || how.ok())
     return;
   deps_.keeper.send(wire::to_keeper::Warn{
       attempt, "cannot save the checkpoint, so a restart would lose the work since the last one: " +

@@ -199,14 +199,13 @@ void EndedAttempts::collect(const LocalAttempt& attempt, const JobRecord& job) {
   const Fence fence = attempt.fence;
   // An earlier process may have written the manifest of an unreported attempt without syncing it.
   const AttemptResults* known = deps_.results.find(attempt.job, fence);
-  if (known != nullptr && attempt.outcome_taken &&
-      (known->has_manifest || job.feature_level() < StoredPart::added_in))
+  if (known != nullptr && attempt.outcome_taken && (known->has_manifest || job.rules->has_no_rows))
     return deps_.attempts.collected(fence);
   const StagingMode mode = description.spec.staging;
-  // Keepers of earlier releases do not record a sync, so their files are trusted as they were.
+  // The keeper of a job without rows recorded no sync, so its files are trusted as they are.
   const bool is_checked = mode != StagingMode::none &&
                           (attempt.started_at || std::holds_alternative<Lost>(*attempt.outcome)) &&
-                          job.feature_level() >= StoredPart::added_in;
+                          !job.rules->has_no_rows;
   std::string doubt = is_checked ? doubt_about(attempt) : "";
   // A power cut can take the names of the files too. For a lost attempt, its outcome says enough.
   const bool may_have_lost_all = !doubt.empty() &&

@@ -14,8 +14,7 @@ EvictionNotices::EvictionNotices(const LocalPeer& local, Cluster& cluster, Keepe
 
 void EvictionNotices::check() {
   const ClusterState* state = cluster_.replicated().known_state();
-  if (state == nullptr || !keeper_.hello() || keeper_.level() < wire::to_keeper::Warn::added_in)
-    return;
+  if (state == nullptr || !keeper_.hello()) return;
   const std::map<Fence, Eviction> before = std::exchange(announced_, {});
   const Instant now = posix::wall_clock();
   for (const AttemptId id : state->placed_on(local_.identity.peer)) {

@@ -37,7 +37,7 @@ bool has_nothing_to_resume(const JobDescription& job, const JobInput& input,
   };
   return job.checkpoint && job.checkpoint->folder == input.name && its != nullptr &&
          its->folder == input.path && producer.failed_count > 0 && producer.checkpoints.empty() &&
-         producer.feature_level() >= decltype(its->is_given)::added_in && !*its->is_given &&
+         !producer.rules->hides_given && !*its->is_given &&
          std::ranges::all_of(*results.missing, is_harmless) &&
          std::ranges::none_of(results.files, [&](const wire::ResultFile& file) {
            return !file.is_folder && artifact::covers(*its, file.path);
@@ -172,14 +172,10 @@ void InputFetch::select() {
     inputs_.pop_front();
     return next_input();
   }
-  // An older holder does not find the chunks of output files by their hashes.
-  const bool shares =
-      deps_.replicated.known_state()->feature_level() >= decltype(JobInput::layers)::added_in &&
-      !*input().is_by_task;
   deps_.pool.ask(
       ticket_,
       [wanted = input(), job = job_, layers = std::move(listed_), &store = deps_.store,
-       intake = shares ? fetched_.intake : nullptr]() -> Result<Plan> {
+       intake = *input().is_by_task ? nullptr : fetched_.intake]() -> Result<Plan> {
         Result<LayeredInput> selected =
             wanted.path.empty()
                 ? select_unsaved(*job->checkpoint, (*wanted.tasks)->first, layers.back())

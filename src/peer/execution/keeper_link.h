@@ -7,11 +7,11 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "gpl/core/attempt.h"
 #include "gpl/core/result.h"
 #include "gpl/net/connection.h"
-#include "gpl/net/dialer.h"
 #include "gpl/posix/loop.h"
 #include "gpl/wire/keeper_message.h"
 
@@ -48,11 +48,17 @@ class KeeperCalls {
   void take(const wire::from_keeper::ExecEnded& ended);
   void take(const wire::from_keeper::InputTaken& taken);
   void take(const wire::from_keeper::Ended& ended);
-  void keeper_lost();
+  /// Ends the calls of the attempts for which `is_lost` holds.
+  void keeper_lost(const std::function<bool(const Fence&)>& is_lost);
 
  private:
+  struct Exec {
+    Fence attempt;
+    ExecTold told;
+  };
+
   Send send_;
-  std::map<std::uint64_t, ExecTold> execs_;
+  std::map<std::uint64_t, Exec> execs_;
   std::map<Fence, InputTold> inputs_;
   std::uint64_t last_exec_ = 0;
 };
@@ -68,7 +74,9 @@ inline std::string life_of(const std::string& instance) {
 void raise_open_files();
 
 /// The peer's connection to its keeper: finds the one that runs, or starts one, and does so again
-/// whenever it is gone. A keeper of another release is used until it is idle, and then replaced.
+/// whenever it is gone. Earlier keepers, which are of other versions, only finish their attempts.
+/// The link presents them all as one keeper, which lists everything again when any of them exits.
+/// See "Generations" in docs/internals/keeper.md.
 class KeeperLink {
  public:
   struct Told {
@@ -77,7 +85,7 @@ class KeeperLink {
     std::function<void(const std::string&)> note;
   };
 
-  /// `program`: what to run as `program keeper STATE_FOLDER` when no keeper answers.
+  /// `program`: what to run as `program keeper STATE_FOLDER [GENERATION]` when no keeper answers.
   /// `wants_cgroups`: the worker enforces limits.
   KeeperLink(posix::Loop& loop, std::string state_folder, std::string program, Told told,
              bool wants_cgroups = false);
@@ -89,26 +97,44 @@ class KeeperLink {
   /// Dropped while not connected: who asks has to ask again when `changed` tells.
   void send(const wire::PeerToKeeper& message);
   bool connected() const { return hello_.has_value(); }
-  /// What the keeper said of itself; nothing while not connected.
+  /// What the keeper of this version said of itself; nothing while not connected.
   const std::optional<wire::KeeperHello>& hello() const { return hello_; }
-  /// The feature level agreed with the keeper that was connected last.
-  FeatureLevel level() const { return level_; }
-  /// The connected keeper, if it is of another release and will be replaced.
+  /// The oldest of the earlier keepers that still run.
   std::optional<RetiringKeeper> outdated() const;
-  /// Whether the keeper that was connected last can run jobs under other accounts.
-  /// One of level 3 needs capabilities for that, and later ones ask the root helper.
-  bool can_isolate() const { return level_ >= 4 || (is_privileged_ && level_ >= 3); }
+  /// During `changed(false)`: whether the connection to this attempt's keeper has ended.
+  bool has_lost(const Fence& attempt) const;
   /// Starts no other one when it is gone.
   void retire();
 
  private:
-  void dial();
-  void dialled(Result<posix::Fd> socket);
-  void adopt(posix::Fd socket);
-  void take(std::string_view payload);
-  void take_hello(const wire::KeeperHello& hello);
-  void retire_if_idle(const wire::KeeperToPeer& news);
-  void lost(const std::string& why);
+  using Generation = std::uint32_t;
+  struct Keeper {
+    std::optional<net::Connection> connection;
+    std::optional<wire::KeeperHello> hello;
+    // Of an earlier keeper:
+    std::set<Fence> attempts;
+    std::map<Fence, bool> live;               ///< true if the attempt has started
+    std::optional<std::vector<Fence>> marks;  ///< set once its listing is complete
+    std::vector<wire::KeeperToPeer> news;     ///< held back until the link is connected
+
+    void send(const wire::PeerToKeeper& message);
+    void give_back_unstarted();
+    bool is_working() const;
+  };
+  enum class Recovery { none, requested, outdated };
+
+  void advance();
+  Result<std::vector<Generation>> dial_all();
+  Status dial(Generation generation);
+  void start_own();
+  void become_connected();
+  void take(Generation generation, std::string_view payload);
+  void take_hello(Generation generation, const wire::KeeperHello& hello);
+  void take_own(wire::KeeperToPeer message);
+  void take_earlier(Keeper& keeper, wire::KeeperToPeer message);
+  bool would_overlap(const AttemptOrder& order) const;
+  std::optional<Generation> owner_of(const Fence& attempt) const;
+  void lost(Generation generation, const std::string& why);
   void try_again();
 
   posix::Loop& loop_;
@@ -116,23 +142,16 @@ class KeeperLink {
   std::string program_;
   Told told_;
   bool wants_cgroups_;
-  std::optional<net::Dialer> dialer_;
-  std::optional<net::Connection> connection_;
+  std::map<Generation, Keeper> keepers_;  ///< those with a connection
+  std::optional<Generation> own_;         ///< the one that gets new attempts
+  bool has_used_own_ = false;             ///< the link was connected through it
+  Recovery recovery_ = Recovery::none;
   std::optional<wire::KeeperHello> hello_;
-  FeatureLevel level_ = first_feature_level;
-  bool is_privileged_ = false;
-  bool replacing_ = false;  ///< the keeper is of another release, or has capabilities
-  /// While `replacing_`:
-  struct Activity {
-    std::set<Fence> running;
-    bool listed = false;  ///< `running` is complete
-    bool retired = false;
-  } activity_;
   posix::Timer timer_;
-  int failures_ = 0;                  ///< since it was connected
-  std::optional<Moment> started_at_;  ///< when a keeper was last started, in vain so far
-  Duration start_timeout_;            ///< of that start
-  int starts_ = 0;                    ///< of keepers, since one was connected
+  int failures_ = 0;                    ///< since it was connected
+  std::optional<Generation> starting_;  ///< a keeper was started there, in vain so far
+  Moment start_deadline_;               ///< of that start
+  int starts_ = 0;                      ///< of keepers, since one was connected
   bool retiring_ = false;
   bool strange_ = false;  ///< of another protocol
 };

@@ -74,7 +74,7 @@ void KeeperNews::keeper_changed(bool connected) {
     deps_.assignments.tell_worker().keeper_lost();
     deps_.preparation.keeper_lost();
     deps_.attempts.keeper_lost();
-    deps_.calls.keeper_lost();
+    deps_.calls.keeper_lost([this](const Fence& fence) { return deps_.keeper.has_lost(fence); });
     deps_.ports.keeper_lost();
     deps_.monitor.keeper_lost();
     return;

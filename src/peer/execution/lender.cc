@@ -151,23 +151,11 @@ void Lender::remember_environment(const std::string& root) {
       });
 }
 
-/// A cluster that cannot record `awaits_gpus` would refuse GPU jobs meanwhile.
-bool Lender::may_offer_without_cards() const {
-  constexpr FeatureLevel needed = decltype(PeerOffer::awaits_gpus)::added_in;
-  const ClusterState* state = deps_.replicated.known_state();
-  if (!are_cards_overdue_ || state == nullptr) return false;
-  if (!deps_.cards.awaits_gpus()) return true;
-  return configuration_.max_feature_level >= needed &&
-         std::ranges::all_of(state->peers(), [&](PeerId peer) {
-           return peer == deps_.local.identity.peer ||
-                  state->find_peer(peer)->offer.feature_level >= needed;
-         });
-}
-
 /// Joins the machine and its cards, and publishes the result.
 void Lender::compose() {
   const LiveCards& cards = deps_.cards;
-  if (!machine_ || (!probed_ && !cards.is_probed() && !may_offer_without_cards())) return;
+  const bool may_lack_cards = are_cards_overdue_ && deps_.replicated.known_state() != nullptr;
+  if (!machine_ || (!probed_ && !cards.is_probed() && !may_lack_cards)) return;
   if (isolation_ && !isolation_->is_checked()) return;
   PeerOffer whole = *machine_;
   runtimes_.describe(whole.host);
@@ -209,14 +197,8 @@ PeerOffer Lender::offer_now() const {
   PeerOffer offer =
       apply_limits(*probed_, lending_, local_minute_of_day(posix::wall_clock()), is_draining());
   deps_.cards.keep_offered(offer.accelerators);
-  // A task on a locked card waits until the cluster has recorded the lock. An older cluster cannot
-  // record locks, so the offer omits them.
-  if (const ClusterState* state = deps_.replicated.known_state();
-      state == nullptr || state->feature_level() < decltype(Accelerator::foreign_holds)::added_in)
-    for (Accelerator& card : offer.accelerators) card.foreign_holds->clear();
   if (deps_.cards.trusts_preceding_cards())
     mark_certain_indexes(offer.accelerators, probed_->accelerators);
-  offer.feature_level = std::min(offer.feature_level, configuration_.max_feature_level);
   offer.version = GPL_VERSION;
   offer.retiring_keeper = deps_.keeper.outdated();
   *offer.ephemeral = ephemeral_;

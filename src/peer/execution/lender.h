@@ -90,7 +90,6 @@ class Lender {
 
  private:
   void probe_machine();
-  bool may_offer_without_cards() const;
   void compose();
   void look_at_environments();
   void remember_environment(const std::string& root);

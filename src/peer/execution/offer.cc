@@ -282,7 +282,6 @@ PeerOffer probe_offer(const config::Configuration& configuration, const Lending&
   offer.environments = std::move(found.environments);
   offer.problems = std::move(found.problems);
   offer.labels = lending.labels;
-  offer.feature_level = newest_feature_level;
   return fitted(std::move(offer));
 }
 

@@ -77,8 +77,8 @@ Result<wire::FilePiece> read_piece(const std::string& path, std::uint64_t offset
   return wire::FilePiece{*std::move(data), is_last, posix::mtime_ns(status), status.st_ino};
 }
 
-/// A client of gpl 0.1.0 cannot verify a file, so each chunk that starts in the piece is verified
-/// here, and the manifest decides where the file ends.
+/// A client that reads pieces cannot verify them, so each chunk that starts in the piece is
+/// verified here, and the manifest decides where the file ends.
 Result<wire::FilePiece> read_collected_piece(const std::string& directory,
                                              const wire::ResultFile& file,
                                              const wire::FetchFile& asked) {

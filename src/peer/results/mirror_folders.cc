@@ -109,7 +109,7 @@ Result<MirrorFolders::Found> MirrorFolders::look(const std::string& name) const 
     found.bytes.at(i) =
         std::max(static_cast<std::uint64_t>(file.st_size), skipped.value().of.at(i).to);
   }
-  // Earlier releases recorded neither the length nor the boot ID.
+  // A stored copy may have neither the length nor the boot ID.
   const auto length = number_in<std::uint64_t>(record.value().get("length"));
   found.may_be_damaged = length && *length != found.bytes[0] + found.bytes[1];
   if (found.may_be_damaged) return found;

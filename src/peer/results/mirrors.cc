@@ -35,8 +35,8 @@ std::optional<PeerId> keeps_copy(const ClusterState& state, const JobRecord& job
   const PeerId home = job.submitter.peer;
   if (home != worker && state.find_peer(home) != nullptr) return home;
   if (home == worker && job.submitter.client.empty()) return std::nullopt;
-  if (job.feature_level() >= StoredPart::added_in) return copy_holder(state, job, worker);
-  for (const PeerId peer : state.peers()) {  // the rule of earlier releases
+  if (!job.rules->has_no_rows) return copy_holder(state, job, worker);
+  for (const PeerId peer : state.peers()) {
     if (peer != worker && !state.find_peer(peer)->down_at) return peer;
   }
   return std::nullopt;
@@ -75,15 +75,9 @@ void Mirrors::check_deferred(JobId job) {
   for (const Fence& fence : around_.attempts.of(job, 1)) check_deferred(fence);
 }
 
-bool Mirrors::stores_records() const {
-  const ClusterState* state = around_.state();
-  return state != nullptr &&
-         state->feature_level() >= decltype(wire::AttemptOver::records)::added_in;
-}
-
 bool Mirrors::take_record(const Fence& attempt, const EndedAttempt& ended, std::string packed) {
   Copy* copy = find(attempt);
-  if (copy == nullptr || !stores_records() || !is_under_way(attempt)) return false;
+  if (copy == nullptr || !is_under_way(attempt)) return false;
   if (copy->record) return copy->record->ended.outcome == ended.outcome;
   return !copy->syncing && copy->stage != Stage::complete &&
          finish_with_record(*copy, {ended, std::move(packed), true});
@@ -179,7 +173,7 @@ std::uint64_t Mirrors::stored_bytes(const Fence& attempt) const {
 /// An ephemeral worker has reported the end of a live copy's attempt, and may be gone by now.
 void Mirrors::handed_over(Copy& copy, const TaskResults& results, const Outcome& outcome) {
   const JobRecord* job = around_.state()->find_job(copy.subject.job);
-  const bool reports_results = job != nullptr && job->feature_level() >= StoredPart::added_in;
+  const bool reports_results = job != nullptr && !job->rules->has_no_rows;
   if (copy.over || !reports_results) return;
   const PeerId holder = *results.holder;
   if (!results.has_output && !std::holds_alternative<Lost>(outcome)) {
@@ -321,7 +315,7 @@ void Mirrors::placed(AttemptId id) {
   const TaskId task = placed->tasks.front().first;
   add({placed->attempt_at(task), placed->job, task, placed->peer,
        state.roster().is_ephemeral(placed->peer)},
-      !placed->slot.is_default() && !placed->begun && stores_records());
+      !placed->slot.is_default() && !placed->begun);
 }
 
 void Mirrors::look_all() {
@@ -475,7 +469,7 @@ void Mirrors::ask(Copy& copy) {
       copy.subject.worker,
       wire::FollowAttempt{fence, copy.subject.job, copy.subject.task, copy.bytes[0], copy.bytes[1],
                           copy.followed, copy.followed && around_.is_attached(copy.subject.job),
-                          stores_records()},
+                          true},
       [this, fence](Result<wire::Answer> answer) { take(fence, std::move(answer)); });
 }
 

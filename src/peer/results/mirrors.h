@@ -95,8 +95,6 @@ class Mirrors {
   /// word, and of all that was there once it is gone, nothing more is waited for.
   void peer_is_down(PeerId peer);
 
-  /// Whether copies may be stored as records.
-  bool stores_records() const;
   /// Makes `packed` the whole copy of an attempt that is in progress on another peer and has left
   /// no files. It is empty if there was no output. Followers get it at once, and the outcome when
   /// the log has it. `changed` follows when it is durable. Returns false if the record is

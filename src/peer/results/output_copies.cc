@@ -114,8 +114,7 @@ OutputCopies::Transfer& OutputCopies::enqueue(const MirrorSubject& subject, Peer
   Transfer& transfer =
       *(transfers_[subject.fence] = std::make_unique<Transfer>(Transfer{subject, source}));
   deps_.mirrors.reserve(subject.fence);
-  (deps_.mirrors.stores_records() ? record_queues_[source].waiting : queue_of(transfer).waiting)
-      .insert(subject.fence);
+  record_queues_[source].waiting.insert(subject.fence);
   schedule_step();
   return transfer;
 }

@@ -107,6 +107,13 @@ void Replicator::expire_output(JobId job) {
   schedule(job, all_task_ids);
 }
 
+std::size_t Replicator::pending() const {
+  const bool scans_soon =
+      next_scan_.pending() && scan_at_ <= deps_.local.loop.now() + copy_scan_delay;
+  return collected_.size() + due_.size() + deferred_.size() + arriving_.size() + records_.size() +
+         proposals_ + (scans_soon ? 1 : 0);
+}
+
 void Replicator::applied(const Command& command, const Applied& result) {
   if (const auto* report = std::get_if<command::Report>(&command)) {
     for (const TasksEnd& end : report->ends)
@@ -128,8 +135,7 @@ void Replicator::applied(const Command& command, const Applied& result) {
       schedule(placed->job, {saved->attempt.task, saved->attempt.task});
   } else if (std::holds_alternative<command::PeerUp>(command) ||
              std::holds_alternative<command::PeerDown>(command) ||
-             std::holds_alternative<command::PeerForgotten>(command) ||
-             std::holds_alternative<command::SetFeatureLevel>(command)) {
+             std::holds_alternative<command::PeerForgotten>(command)) {
     notice_members();
   }
 }
@@ -137,18 +143,18 @@ void Replicator::applied(const Command& command, const Applied& result) {
 /// Most changes of an offer concern only its cards and data sets.
 void Replicator::notice_members() {
   const ClusterState& state = *deps_.replicated.known_state();
-  Members members{state.feature_level(), {}};
+  Members members;
   for (const PeerId id : state.peers()) {
     const PeerRecord& peer = *state.find_peer(id);
     if (!*peer.offer.ephemeral)
-      members.second.emplace_back(id, peer.down_at.has_value(), *peer.offer.is_leaving,
-                                  peer.offer.closed == disk_full_word, peer.offer.closed.empty());
+      members.emplace_back(id, peer.down_at.has_value(), *peer.offer.is_leaving,
+                           peer.offer.closed == disk_full_word, peer.offer.closed.empty());
   }
   if (std::exchange(members_, members) == members) return;
   retry_refused_at_ = {};
   // A peer that leaves is waiting.
   const bool is_urgent =
-      std::ranges::any_of(members.second, [](const auto& member) { return std::get<2>(member); });
+      std::ranges::any_of(members, [](const auto& member) { return std::get<2>(member); });
   schedule_scan(is_urgent ? copy_batch_delay : copy_scan_delay);
 }
 
@@ -164,7 +170,7 @@ void Replicator::fetch_failed(const CopyFetch& fetch, CopyFailure failure) {
       failure == CopyFailure::no_room ||
       (failure == CopyFailure::refused && source != nullptr && *source->offer.is_leaving);
   if (declines && declined_.insert(fetch.job).second && job != nullptr &&
-      state->feature_level() >= repair_level && std::ranges::count(*job->full_peers, self) == 0)
+      std::ranges::count(*job->full_peers, self) == 0)
     records_.push_back({.job = fetch.job,
                         .placing = {},
                         .tasks = {},
@@ -182,7 +188,13 @@ void Replicator::forgotten(JobId job) {
   abandoned_.erase(abandoned_.lower_bound({job, CopyKind::output}),
                    abandoned_.lower_bound({JobId{job.value + 1}, CopyKind::output}));
   expired_.erase(job);
+  drop_arriving(job, all_task_ids);
   count(job);
+}
+
+void Replicator::drop_arriving(JobId job, TaskRange tasks) {
+  arriving_.erase(arriving_.lower_bound({job, tasks.first}),
+                  arriving_.upper_bound({job, tasks.last}));
 }
 
 void Replicator::tick() {
@@ -267,6 +279,7 @@ void Replicator::scan() {
   declined_.clear();
   due_.clear();
   deferred_.clear();
+  arriving_.clear();
   scan_ticket_ = Ticket();
   const PeerId self = deps_.local.identity.peer;
   const auto visit = [this, self, now](const JobRecord& job) {
@@ -313,6 +326,7 @@ void Replicator::run() {
 std::size_t Replicator::plan_next(const ClusterState& state) {
   const JobTasks next = due_.front();
   due_.pop_front();
+  drop_arriving(next.job, next.tasks);
   const JobRecord* job = state.find_job(next.job);
   if (job == nullptr) return 1;
   const CopyView view{deps_.local.identity.peer, deps_.replicated.consensus().leader(),
@@ -320,6 +334,8 @@ std::size_t Replicator::plan_next(const ClusterState& state) {
                       [this](const CopyItem& item, TaskId task) {
                         const Holding found = holding(item, task);
                         if (found == Holding::unknown) schedule_scan(copy_retry_delay);
+                        if (found == Holding::unknown || found == Holding::arriving)
+                          arriving_.emplace(item.job, task);
                         return found;
                       }};
   std::vector<CopyItem> items = items_of(state, *job, next.tasks);
@@ -356,7 +372,9 @@ bool Replicator::fetch(const CopyItem& item, const CopyPlan& plan) {
         const CopyFetch attempt{item.job, item.kind, item.attempt_at(task), peer};
         return !refused_.contains(attempt) && !postponed_.contains(attempt);
       });
-      if (source != plan.sources.end()) store.fetch(item, task, *source);
+      if (source == plan.sources.end()) continue;
+      arriving_.emplace(item.job, task);
+      store.fetch(item, task, *source);
     }
   }
   return true;

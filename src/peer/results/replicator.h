@@ -49,6 +49,8 @@ class Replicator {
   /// The number of items that should have two holders and have one. Each task's part counts. It
   /// lags by a few seconds, and is 0 on a cluster of one machine.
   std::uint64_t single_copies() const { return single_copies_; }
+  /// The number of plans, fetches and records that are due or in progress.
+  std::size_t pending() const;
 
   /// Another peer has just received stored data from this one.
   void note_served() { served_at_ = deps_.local.loop.now(); }
@@ -59,13 +61,14 @@ class Replicator {
     JobId job;
     TaskRange tasks;
   };
-  /// What the plans depend on besides the jobs: the level, and the state of each permanent peer.
-  using Members = std::pair<FeatureLevel, std::vector<std::tuple<PeerId, bool, bool, bool, bool>>>;
+  /// What the plans depend on besides the jobs: the state of each permanent peer.
+  using Members = std::vector<std::tuple<PeerId, bool, bool, bool, bool>>;
 
   CopyStore& store_of(CopyKind kind) const;
   void applied(const Command& command, const Applied& result);
   void fetch_failed(const CopyFetch& fetch, CopyFailure failure);
   void forgotten(JobId job);
+  void drop_arriving(JobId job, TaskRange tasks);
   void notice_members();
   void tick();
   std::vector<CopyItem> items_of(const ClusterState& state, const JobRecord& job,
@@ -88,6 +91,7 @@ class Replicator {
   std::map<CopyStore*, std::deque<JobTasks>> deferred_;  ///< until the store has capacity
   std::vector<command::Copied> records_;                 ///< to be proposed at the end of `run`
   std::size_t proposals_ = 0;  ///< records that are proposed and not applied yet
+  std::set<std::pair<JobId, TaskId>> arriving_;  ///< by the latest plan of each task
   bool is_busy_ = false;       ///< the last run made many records
 
   std::set<std::pair<JobId, CopyKind>> abandoned_;

@@ -55,7 +55,7 @@ void ResultEviction::check(const std::function<Duration(JobId)>& age_of) {
   evict_next();
 }
 
-/// Continues with the oldest copies. Workers of earlier releases delete their originals.
+/// Continues with the oldest copies. A job without rows may have no originals left.
 void ResultEviction::evict_output(const ClusterState& state) {
   constexpr std::size_t max_examined = 5000;
   constexpr std::size_t max_evicted = 500;
@@ -70,7 +70,7 @@ void ResultEviction::evict_output(const ClusterState& state) {
     }
     last_examined_ = copy->fence;
     const JobRecord* job = state.find_job(copy->job);
-    if (copy->is_adopted || job == nullptr || job->feature_level() < StoredPart::added_in ||
+    if (copy->is_adopted || job == nullptr || job->rules->has_no_rows ||
         mirrors.state_of(copy->fence) != Mirrors::CopyState::whole ||
         !deps_.keeps_originals(copy->worker) || deps_.is_being_read(*copy) ||
         is_irreplaceable({output_kind(*job),

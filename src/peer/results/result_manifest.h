@@ -32,7 +32,7 @@ struct AttemptResults {
   JobId job;
   Fence attempt;
   PeerId worker;  ///< of a second copy; PeerId{} if these are the originals
-  /// Ordered by path. They have `stored`, without holders, unless gpl 0.1.0 collected them.
+  /// Ordered by path. They have `stored`, without holders, only if `has_manifest`.
   std::vector<wire::ResultFile> files;
   std::vector<FilePresence> presence;  ///< one for each file
   std::vector<wire::MissingFiles> problems;
@@ -77,7 +77,7 @@ Status write_manifest(const std::string& directory, const AttemptResults& result
 /// Code::invalid if it is damaged or belongs to another attempt.
 Result<AttemptResults> read_manifest(const std::string& directory, const Fence& attempt);
 
-/// Lists the files that were collected without a manifest. Fails with Code::not_found if the
+/// Lists collected files whose manifest is missing or damaged. Fails with Code::not_found if the
 /// attempt was not collected.
 Result<AttemptResults> read_without_manifest(const std::string& directory, const Fence& attempt);
 

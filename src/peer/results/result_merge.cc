@@ -20,7 +20,7 @@ namespace {
 
 using MissingCause = wire::MissingFiles::Cause;
 
-bool has_stored_rows(const JobRecord& job) { return job.feature_level() >= StoredPart::added_in; }
+bool has_stored_rows(const JobRecord& job) { return !job.rules->has_no_rows; }
 
 bool was_redone(const ResultQuery& query, const Fence& attempt) {
   const JobId job = query.job.id;
@@ -49,7 +49,7 @@ std::vector<TaskRange> lost_among(const ResultQuery& query, TaskRange tasks) {
   return lost;
 }
 
-/// The fallback for jobs of earlier releases: the state has the workers of an array by ID, and the
+/// For a job without rows: the state has the workers of an array by ID, and the
 /// others by name. A name that no member has comes with PeerId{}.
 std::map<std::string, PeerId> workers_by_name(const ResultQuery& query) {
   const JobRecord& job = query.job;

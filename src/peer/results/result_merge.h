@@ -36,8 +36,8 @@ struct ResultSources {
   std::set<PeerId> optional;  ///< have second copies, checkpoints, or files of earlier attempts
 };
 
-/// Returns the peers to ask, which may have left the cluster. For a job submitted below feature
-/// level 3, the state does not say where its files are, and every member is optional.
+/// Returns the peers to ask, which may have left the cluster. For a job without rows,
+/// the state does not say where its files are, and every member is optional.
 ResultSources find_result_sources(const ResultQuery& query);
 
 struct MergedResults {

@@ -51,9 +51,6 @@ Storage::Storage(const LocalPeer& local, Cluster& cluster, const auth::KeyPair& 
            .lane = [this, &cluster](PeerId peer, std::size_t request) -> FarSessions& {
              const std::size_t lane = request % (lanes_.size() + 1);
              const bool is_relayed = cluster.mesh().relay_of(peer) != PeerId{};
-             constexpr FeatureLevel lanes_level = 5;
-             const ClusterState* state = cluster.replicated().state();
-             if (state == nullptr || state->feature_level() < lanes_level) return bulk_;
              return lane == 0 || is_relayed ? bulk_ : lanes_[lane - 1];
            }}),
       trees_({.local = local,
@@ -90,15 +87,7 @@ Storage::Storage(const LocalPeer& local, Cluster& cluster, const auth::KeyPair& 
   constexpr std::size_t extra_lanes = 3;
   while (lanes_.size() < extra_lanes)
     lanes_.emplace_back(local.loop, cluster.connector(), seconds(10));
-  // Until the cluster has reached this level, the peer may be downgraded to gpl 0.1.0.
-  const auto enable_file_objects = [this, &replicated = cluster.replicated()](const auto&...) {
-    constexpr FeatureLevel file_objects_level = 3;
-    const ClusterState* state = replicated.state();
-    if (state != nullptr && state->feature_level() >= file_objects_level)
-      store_.enable_file_objects();
-  };
-  cluster.events().state_restored.subscribe(ticket_, enable_file_objects);
-  cluster.events().state_changed.subscribe(ticket_, enable_file_objects);
+  store_.enable_file_objects();
   cluster.events().link_down.subscribe(ticket_, [this](PeerId peer) {
     bulk_.lost(peer);
     for (FarSessions& lane : lanes_) lane.lost(peer);

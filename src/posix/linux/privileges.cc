@@ -39,11 +39,6 @@ void drop_privileges() {
   if (!clear_capabilities()) std::abort();
 }
 
-bool become_root() {
-  return ::syscall(SYS_setgroups, 0, nullptr) == 0 && ::syscall(SYS_setresgid, 0, 0, 0) == 0 &&
-         ::syscall(SYS_setresuid, 0, 0, 0) == 0;
-}
-
 std::optional<JobAccount> account_at_other_end(int socket) {
   constexpr std::size_t max_groups = 4096;
   const Result<Credentials> peer = peer_credentials(socket);

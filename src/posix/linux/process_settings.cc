@@ -27,8 +27,6 @@ std::optional<bool> blocks_signal(pid_t pid, int number) {
   return (status_number(pid, "SigBlk:", 16).value_or(0) >> (number - 1) & 1) != 0;
 }
 
-bool belongs_to_caller(pid_t pid) { return status_number(pid, "Uid:", 10) == ::getuid(); }
-
 std::string control_groups_of(pid_t pid) { return read_proc(pid, "cgroup"); }
 
 bool enter_directory_of(pid_t pid) { return ::chdir(proc_path(pid, "cwd").c_str()) == 0; }

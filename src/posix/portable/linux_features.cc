@@ -42,7 +42,6 @@ Result<Fd> JobMounts::watch_account_entries() { return check_view_support().erro
 
 bool has_privileges(pid_t) { return false; }
 void drop_privileges() {}
-bool become_root() { return false; }
 std::optional<JobAccount> account_at_other_end(int) { return std::nullopt; }
 bool become_supervisor(const JobAccount&, const JobAccount&) { return false; }
 bool leave_worker_account() { return true; }

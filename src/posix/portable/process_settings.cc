@@ -12,8 +12,6 @@ std::string control_groups_of(pid_t) { return ""; }
 
 bool enter_directory_of(pid_t pid) { return ::chdir(process_directory(pid).c_str()) == 0; }
 
-// These two serve only to replace a worker of gpl 0.1.0, which ran only on Linux.
-bool belongs_to_caller(pid_t) { return false; }
 void adopt_limits_of(pid_t) {}
 
 }  // namespace gpl::posix

@@ -9,7 +9,6 @@ from typing import Tuple, Union, cast
 
 # An answer has the kind VALUE or RAISED of a function's, or STOPPED.
 HELLO, CALL, FILE, DROP, RECEIVED, CLOSE, STREAM, ITEM, CREDIT, STOP, STOPPED = range(8, 19)
-VERSION = 1  # 0 is gpl 0.2.0, which has no streams and answers in order
 # A generator pauses while its unread items weigh this much. An item weighs its size in bytes, or the minimum.
 WINDOW = 16 << 20
 MIN_ITEM_WEIGHT = WINDOW // 256

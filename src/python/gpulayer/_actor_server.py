@@ -18,7 +18,7 @@ from typing import Any, Callable
 from . import _segments
 from ._actor_calls import CallScheduler, Context
 from ._actor_loop import MainThread
-from ._actor_messages import (CALL, CLOSE, CREDIT, DROP, FILE, HELLO, RECEIVED, SOCKET_NAME, STOP, STREAM, VERSION,
+from ._actor_messages import (CALL, CLOSE, CREDIT, DROP, FILE, HELLO, RECEIVED, SOCKET_NAME, STOP, STREAM,
                               Connection, Message, Outgoing)
 from ._errors import Error
 from ._futures import RAISED
@@ -68,7 +68,7 @@ class ActorServer:
         self._lock = threading.Lock()  # for the rest
         self._connection: Connection | None = None
         self._unconnected_since: float | None = time.monotonic()
-        self._version = self._last_received = self._last_sent = 0
+        self._last_received = self._last_sent = 0
         self._unconfirmed: collections.deque[tuple[int, Outgoing]] = collections.deque()  # with sequence numbers
 
     def serve_actor(self, cls: type, arguments: Callable[[], tuple[Any, Any]], concurrency: int) -> None:
@@ -108,7 +108,7 @@ class ActorServer:
         with self._send_lock:
             with self._lock:
                 self._has_raised |= kind == RAISED
-                self._last_sent = self._last_sent + 1 if self._version else number
+                self._last_sent += 1
                 self._unconfirmed.append((self._last_sent, message))
                 connection = self._connection
             if connection:
@@ -155,9 +155,9 @@ class ActorServer:
 
     def _receive(self, connection: Connection) -> None:
         try:
-            kind, version, confirmed, identity = connection.receive()
+            kind, _, confirmed, identity = connection.receive()
             if kind == HELLO and not self._is_closed:
-                self._greet(connection, version, confirmed if identity.decode() == self._identity else 0)
+                self._greet(connection, confirmed if identity.decode() == self._identity else 0)
                 while self._take_messages(connection, connection.receive_batch()):
                     pass
         except (OSError, ValueError, MemoryError, OverflowError):
@@ -167,19 +167,19 @@ class ActorServer:
             if self._connection is connection:
                 self._connection, self._unconnected_since = None, time.monotonic()
 
-    def _greet(self, connection: Connection, version: int, confirmed: int) -> None:
+    def _greet(self, connection: Connection, confirmed: int) -> None:
         with self._lock:
             earlier, self._connection = self._connection, None
         if earlier:  # Another thread may be blocked in a write to it.
             earlier.shut_down()
         with self._send_lock:
             with self._lock:
-                self._connection, self._unconnected_since, self._version = connection, None, version
+                self._connection, self._unconnected_since = connection, None
                 self._confirm(confirmed)
                 missed = [message for _, message in self._unconfirmed]
                 last_received = self._last_received
             hello = {"identity": self._identity, "shares": bool(self._context.shared), "files": os.listdir(self._files)}
-            connection.send((HELLO, last_received, VERSION, json.dumps(hello).encode()), *missed)
+            connection.send((HELLO, last_received, 0, json.dumps(hello).encode()), *missed)
 
     def _confirm(self, last: int) -> None:
         while self._unconfirmed and self._unconfirmed[0][0] <= last:

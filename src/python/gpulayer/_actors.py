@@ -9,7 +9,7 @@ import sys
 import weakref
 from typing import Any, Callable, Iterable, Iterator, Mapping
 
-from . import _annotations, _arguments, _functions, _futures, _generators, _pickling, _waits
+from . import _arguments, _functions, _futures, _generators, _pickling, _waits
 from ._errors import SerializationError
 from ._futures import Future
 from ._generators import Stream
@@ -218,10 +218,6 @@ class ActorBase:
     """A base class that declares `remote` and `options` to type checkers. mypy ignores what a class decorator adds."""
     __slots__ = ()
     remote, options = _ClassAttribute("remote", {}), _ClassAttribute("options", {})
-
-    def __init_subclass__(cls, **keywords: Any) -> None:
-        super().__init_subclass__(**keywords)
-        _annotations.note_use("ActorBase")
 
 
 def actor(cls: Any = None, /, **options: Any) -> Any:

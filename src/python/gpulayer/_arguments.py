@@ -85,7 +85,7 @@ def of_map(iterables: Sequence[Any], kwargs: Mapping[str, Any] | None) -> Iterat
 class Writer:
     """Serializes the arguments of one job, or of one use of an actor's method. It owns their files.
 
-    Without `packs`, the records are those of gpl 0.1.0, and it waits for each Future among the arguments.
+    Without `packs`, the records are plain pickles, and it waits for each Future among the arguments.
     """
 
     def __init__(self, packs: bool = True, max_inline_bytes: int = _MAX_INLINE_BYTES) -> None:
@@ -95,14 +95,12 @@ class Writer:
         self.segments: dict[str, _segments.Segment] = {}  # by name
         self.futures: list[Future[Any]] = []
         self.stored: list[Stored] = []
-        self.needs_packing = False
 
     def _reduce(self, thing: Any) -> Any:
         if isinstance(thing, Future):
             if not self._packs:
                 avoid_deadlock([thing])
                 return tuple.__getitem__, ((thing.result(),), 0)
-            self.needs_packing = True
             if self._positions.setdefault(id(thing), len(self.futures)) == len(self.futures):
                 self.futures.append(thing)
             return _value_of_future, (self._positions[id(thing)],)
@@ -116,7 +114,6 @@ class Writer:
             return scalar, {}
         if id(value) not in self._large:
             serialized = _values.Serialized(value, what, self._packs, reduce=self._reduce, finds_mutable=has_company)
-            self.needs_packing |= serialized.has_buffers
             if serialized.size < self._max_inline_bytes:
                 return b"".join(serialized.pieces), serialized.mutable
             try:
@@ -144,12 +141,11 @@ class Writer:
         if not _are_independent({**parts, "": (b"", constants.mutable)}):
             return None
         self.segments.update(shared.segments)
-        self.needs_packing |= shared.needs_packing or constants.joined is not None
         if constants.joined is None:
             return pickle.dumps({**{name: part for name, (part, _) in parts.items()}, **constants.parts},
                                 _pickling.PROTOCOL)
 
-        # This loads the constants' dict and adds the inputs to it, using only what the runner of 0.2.0 has.
+        # This loads the constants' dict and adds the inputs to it.
         def loaded(part: Part, *rest: Any) -> _Reduced:
             return _Reduced(operator.methodcaller("_load", part), (_Reduced(getattr, (Reader, "current")),), *rest)
         merged = loaded(constants.joined, None, None, ((name, loaded(part)) for name, (part, _) in parts.items()))

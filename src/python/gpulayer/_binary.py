@@ -85,7 +85,7 @@ def peers_option(peers: str | None) -> list[str]:
 
 class Cluster:
     """Runs gpl commands on one cluster, which `peers` or else the project in `directory` selects."""
-    __module__ = "gpulayer._commands"  # A pickled Job contains a Cluster, and gpl 0.3.0 looks for the class there.
+    __module__ = "gpulayer._commands"  # Stored pickles of a Job name the class there.
 
     def __init__(self, peers: str | None = None, directory: str | None = None,
                  environment: Mapping[str, str] | None = None) -> None:

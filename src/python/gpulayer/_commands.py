@@ -1,7 +1,6 @@
 """The commands of gpl, from Python."""
 from __future__ import annotations
 
-import functools
 import json
 import os
 import subprocess
@@ -21,19 +20,12 @@ def _gpl(*words: Any, cluster: Cluster = Cluster(), warns: bool = False) -> str:
     return done.stdout
 
 
-@functools.lru_cache(maxsize=None)
-def _has_project_defaults(binary: str) -> bool:
-    version = subprocess.run([binary, "--version"], stdin=subprocess.DEVNULL, capture_output=True).stdout
-    return not version.startswith((b"gpl 0.1.", b"gpl 0.2."))
-
-
 def run(command: Sequence[Any], *, input: Any = None, capture_output: bool = False, text: bool = False,
         check: bool = False, **options: Any) -> subprocess.CompletedProcess[Any]:
     """Run a command as a job, like subprocess.run. `options` are those of gpl run, with _ for -."""
     if isinstance(command, (str, bytes)):
         raise TypeError("command must be a list of arguments. To use a shell, pass ['sh', '-c', ...]")
     words = words_of({"stdin": input is not None, **options})
-    words = [word for word in words if not word.startswith("--no-default=") or _has_project_defaults(program())]
     return subprocess.run([program(), "run", *words, "--", *map(str, command)], env=variables(), input=input,
                           capture_output=capture_output, text=text, check=check)
 

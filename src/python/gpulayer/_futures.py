@@ -91,7 +91,7 @@ class Stored:
                 problem = _queries.Queries(job, self.link.cluster).download(directory)
             if not problem:
                 return path
-            if job in failed_jobs or not self.link.level:
+            if job in failed_jobs:
                 raise Error(f"cannot download the result of job {job}: {problem}")
             failed_jobs.add(job)
             self.restore()

@@ -209,7 +209,7 @@ class _GeneratorJob(Replicas):
     def __init__(self, name: str, call: StreamCall) -> None:
         super().__init__(name)
         self.title, self.is_generator = f"the generator {name}", True
-        self.request = {"generator": True, "requires": "stream()"}
+        self.request = {"generator": True}
         self._call, call.answer = call, self._on_call_answer
         self._call_answer: tuple[int, Any] | None = None
         self._job_answer: tuple[int, Any] | None = None

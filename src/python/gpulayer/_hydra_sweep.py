@@ -65,7 +65,7 @@ class _Run:
         variables = os.environ.keys() & re.findall(r"\$\{oc\.env:\s*(\w+)", str(self.outcome.cfg))
         config = _pickling.dumps(self._config, "the configuration")
         arguments = application, config, self.directory.on_worker, sorted(variables)
-        return _future_of(_hydra_task.hydra_run, options, arguments, {}, requires="the Hydra launcher")
+        return _future_of(_hydra_task.hydra_run, options, arguments, {})
 
     def finish(self, future: Any) -> None:
         try:

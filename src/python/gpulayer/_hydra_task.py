@@ -69,7 +69,7 @@ def _flags_of(sweep: Any) -> list[str] | None:
 class Application:
     """The task function and Hydra's global state. It is created in the caller, whose job directory is `root`."""
 
-    _flags: list[str] | None = None  # A caller with gpl 0.3.0 sends none.
+    _flags: list[str] | None = None  # A stored call may have none.
 
     def __init__(self, context: Any, function: Any, root: str, sweep: Any) -> None:
         self._flags = _flags_of(sweep)

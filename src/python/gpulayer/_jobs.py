@@ -6,7 +6,7 @@ import functools
 import threading
 from typing import Any, Callable, Mapping, NamedTuple, Sequence, Tuple
 
-from . import _annotations, _arguments, _binary, _futures, _lineage, _link, _pickling, _program, _segments, _streams
+from . import _arguments, _binary, _futures, _lineage, _link, _pickling, _program, _segments, _streams
 from ._errors import Error
 from ._futures import FAILED, RAISED, VALUE
 
@@ -64,10 +64,6 @@ class _Submission:
         self.records = records or [_pickling.dumps(function, what),
                                    *self.writer.records(arguments)]
         self.link = link or _link.link_for(options, is_actor, is_detached)
-        if _annotations.required_feature:
-            extra = {"requires": _annotations.required_feature, **extra}
-        if "requires" in extra:
-            self.link.require(extra["requires"])
         if is_detached and not self.link.has_cluster:
             self.link.abandon()
             if outer_options is not None:
@@ -75,13 +71,10 @@ class _Submission:
                             "worker. Spawn the call from the main program, or use submit()")
             raise Error("spawn() needs a cluster, because a local call ends with this program. Start one with "
                         "'gpl worker --detach' and do not pass local=True, or use submit()")
-        if self.writer.needs_packing and not self.link.packs and not is_actor:
-            self.writer = _arguments.Writer(packs=False)
-            self.records[1:] = self.writer.records(arguments)
         shared = _segments.offer()
         self.calls = _link.Calls(len(arguments), answer, self.writer, shared[1])
         name = getattr(function, "__qualname__", type(function).__name__)
-        stores = bool(extra.get("pipelines")) and self.link.packs and self.link.has_cluster and self.is_staged
+        stores = bool(extra.get("pipelines")) and self.link.has_cluster and self.is_staged
         self.header = {**program.header, "options": words, "shared": shared, "stores": stores}
         if is_detached:
             self.header.update(shared=None, stores=True, detached=True)
@@ -101,9 +94,7 @@ class _Submission:
             self.request["variables"] = changes
         if "generator" in extra and self.link.has_cluster:  # This format has a socket too, and a warm interpreter.
             self.request["stream"] = self.request.pop("actor")
-        if not self.link.level:  # gpl 0.2.0 has no project defaults, and refuses the flag.
-            self.request["words"] = [word for word in self.request["words"] if not word.startswith("--no-default=")]
-        if options.get("stream") and self.link.streams and len(arguments) == 1 and not is_actor and not records:
+        if options.get("stream") and self.link.has_cluster and len(arguments) == 1 and not (is_actor or records):
             self.calls.offer = _streams.Offer(self.writer.segments)
             self.header["stream"], self.request["stream"] = self.calls.offer.token, self.calls.offer.directory
 
@@ -163,14 +154,14 @@ class _Submission:
             self.request["restores"] = any(value.recipe for value in writer.stored)
             self.calls.restore_inputs = functools.partial(_lineage.restore_for_job, self.link, self.request,
                                                           writer.stored)
-        if self.header["stores"] and self.link.level >= 4:
+        if self.header["stores"]:
             self.request["repeatable"] = True
             self.calls.make_recipe = functools.partial(_lineage.Recipe, self.link, self.request, self.records,
                                                        list(writer.segments.values()), writer.stored)
         if writer.segments:
             self.header["directories"] = writer.directories()
             self.request["segments"] = [segment.path for segment in writer.segments.values()]
-        self.request["packed"] = self.link.packs and bool(writer.segments or writer.futures)
+        self.request["packed"] = bool(writer.segments or writer.futures)
         self.link.submit(self.request, self.records, self.calls)
 
 
@@ -179,7 +170,6 @@ def submit(function: Any, options: Mapping[str, Any], arguments: Sequence[Argume
     """Submit a job with the files as they are now, or raise the cluster's refusal.
 
     `records` are the function and the arguments, if they are serialized already. `extra` is added to the request.
-    Its key `requires` names a feature of gpl 0.3.0 that the job uses. An older binary or cluster is then an Error.
     """
     if _program.loading:
         raise Error(f"{_program.loading} makes a remote call at import time. Move the call under "

@@ -66,7 +66,7 @@ class Recipe:
             header = {**request["header"], "shared": None, "always_stores": True}
             header.pop("stream", None)
             request.update(header=header, repeats=self._request["id"], sources=self._restore_inputs(held),
-                           only_now=False, requires="computing a result again")
+                           only_now=False)
             answers: list[Any] = []
             calls = _link.Calls(1, lambda _, *answer: answers.append(answer))
             self._link.submit(request, self._records, calls)

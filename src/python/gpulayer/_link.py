@@ -22,6 +22,7 @@ from ._errors import Error
 from ._futures import LOST, RAISED, VALUE
 
 PRINTED, TAKEN, ENDED, BUSY, HELLO, QUEUED, LACKS_VALUES, REPEATABLE = range(3, 11)
+_PROTOCOL = 6  # wire::protocol
 _EVENT = struct.Struct("<QQQQ")
 _to_json = json.JSONEncoder(ensure_ascii=False, check_circular=False).encode
 
@@ -108,23 +109,11 @@ class Link:
         greeted = concurrent.futures.Future()
         threading.Thread(target=self._live, args=([_binary.program(), "python", "--serve", *words], variables, greeted),
                          name="gpulayer", daemon=True).start()
-        self.has_cluster, formats = greeted.result()
-        self.packs, self.streams = formats["packed"], formats.get("streamed", False)
-        self.level = formats.get("level", 0)  # the feature level of the binary, the cluster and every keeper
-        self.queue_options = formats.get("queue_options")  # None unless a private queue could take the work
+        self.has_cluster, greeting = greeted.result()
+        self.queue_options = greeting["queue_options"]  # None unless a private queue could take the work
         self.cluster = _cluster_of(words, variables)
-        self.variables, self.takes_variables = variables, formats.get("variables", False)
+        self.variables = variables
         threading.Thread(target=self._speak, name="gpulayer", daemon=True).start()
-
-    def require(self, feature: str) -> None:
-        """Raise an Error unless the binary and every machine support this feature of gpl 0.3.0, such as "spawn()"."""
-        if self.level >= 4:
-            return
-        self.abandon()
-        if not self.level:
-            raise Error(f"{feature} requires gpl 0.3.0 or newer, but {self.process.args[0]} is older. Upgrade it")
-        raise Error(f"{feature} requires gpl 0.3.0 or newer on every machine of the cluster. 'gpl peers' shows their "
-                    "versions. Upgrade them, and then restart this program")
 
     def changes_in(self, variables: Mapping[str, str]) -> list[str]:
         """Return the differences from the process's own variables, in hex: NAME=VALUE, or NAME if it was removed."""
@@ -137,18 +126,21 @@ class Link:
         """The process ends with the thread that has started it."""
         try:
             # A session of its own: what Ctrl-C means is for this program to say.
-            self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=variables,
+            self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                            env={**variables, "GPL_PACKAGE_PROTOCOL": str(_PROTOCOL)},
                                             start_new_session=True)
             hello = self._read()
             if not hello or hello[1] != HELLO:
                 self.process.communicate()
                 raise Error(hello[3].decode(errors="replace") if hello else "gpl exited during startup")
-            if not hello[3]:
+            greeting = json.loads(hello[3] or "{}")
+            if greeting.get("protocol") != _PROTOCOL:
                 self.process.communicate()
-                raise Error(f"{command[0]} is older than this gpulayer. Run 'gpl python --install'")
+                raise Error(f"{command[0]} is older than this gpulayer. Upgrade it, or run "
+                            f"'{command[0]} python --install'")
         except Exception as error:
             return greeted.set_exception(error)
-        greeted.set_result((hello[2] == 1, json.loads(hello[3])))
+        greeted.set_result((hello[2] == 1, greeting))
         self._listen()
 
     def _read(self):
@@ -219,7 +211,7 @@ class Link:
 
     def report_wait(self, token, requests):
         """The wait `token` lasts until one of these requests makes progress. Without requests, it is over."""
-        if self.has_cluster and self.level >= 4:
+        if self.has_cluster:
             self._send({"wait": token, "for": requests})
 
     def abandon(self):
@@ -255,11 +247,7 @@ def _key_for(options):
     words = [*(["--local"] if options.get("local") else []), *(["--peers", options["peers"]] if options.get("peers") else [])]
     if "no_default" in options:
         words += _binary.words_of({"no_default": options["no_default"]})
-    key = os.getpid(), tuple(words)
-    # gpl 0.3.0 takes the values for these options from its own environment.
-    if key in _links and not _links[key].takes_variables and {"secret", "secrets", "env", "env_file"} & options.keys():
-        return (*key, str(os.environ))
-    return key
+    return os.getpid(), tuple(words)
 
 
 def open_link_for(options):

@@ -17,7 +17,6 @@ UNREACHABLE_SECONDS = 60  # how long the machine that holds a result may be away
 _MIN_QUERY_SECONDS = 5  # so that timeout=0 still reads a result that exists
 _RETRY_SECONDS = 0.5
 _MAX_POLL_SECONDS = 2e6  # the system call's limit
-_USAGE_ERROR = 2
 
 
 def report(message: str) -> None:
@@ -55,9 +54,6 @@ class Queries:
     def once(self, flag: str) -> tuple[dict[str, Any], bytes]:
         """Return the header and the bytes of the response to --result or --locate."""
         done = self._run(["python", flag], _MIN_QUERY_SECONDS)
-        if done.returncode == _USAGE_ERROR and flag.encode() not in self._run(["python", "--help"], 5).stdout:
-            raise Error(f"reading the result of job {self.job} requires gpl 0.3.0 or newer, but {done.args[0]} "
-                        "is older. Upgrade it")
         if done.returncode:
             raise Error(f"cannot read the result of job {self.job}: {done.stderr.decode(errors='replace').strip()}")
         header, _, data = done.stdout.partition(b"\0")

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Callable, Dict, Mapping, Optional
 
 from . import _futures, _jobs, _link, _pickling, _segments, _values, _waits
 from ._actor_messages import (CALL, CLOSE, CREDIT, DROP, HELLO, ITEM, RECEIVED, SOCKET_NAME, STOP, STOPPED, STREAM,
-                              VERSION, Connection, Message, Outgoing)
+                              Connection, Message, Outgoing)
 from ._errors import ActorError, Error
 from ._futures import FAILED, RAISED, VALUE
 from ._method_calls import MethodCall, StreamCall
@@ -44,7 +44,7 @@ class Replica:
         self._shared = _segments.directory_for()
         self._job: _link.Calls | None = None
         self._identity = ""  # of the instance
-        self._version = self._last_sent = self._last_received = self._unconfirmed_bytes = 0
+        self._last_sent = self._last_received = self._unconfirmed_bytes = 0
         self._was_told_to_close = False
         self._slots: collections.Counter[str] = collections.Counter()  # the calls that have one, by method
         self._generators: set[str] = set()  # the methods that have been streamed
@@ -192,13 +192,13 @@ class Replica:
         group = self._group
         try:
             # The response comes when the constructor has returned.
-            connection.send((HELLO, VERSION, self._last_received, self._identity.encode()))
+            connection.send((HELLO, 0, self._last_received, self._identity.encode()))
             self._await_hello(connection)
-            _, last_call, version, data = connection.receive()
+            _, last_call, _, data = connection.receive()
             hello = json.loads(data)
             with group.changed:
                 if self._identity not in ("", hello["identity"]):
-                    if not self._restarts:  # A cluster before gpl 0.3.0 runs a preempted or lost actor again.
+                    if not self._restarts:
                         self._end = FAILED, ActorError(f"the actor {group.name} has died: its worker stopped it or was "
                                                        "lost. Pass restarts=N to have it rebuilt")
                         return self.cancel()
@@ -211,7 +211,7 @@ class Replica:
                 self._steered.clear()
                 group.steered.extend(call for call in self.sent.values()
                                      if isinstance(call, StreamCall) and (call.consumed or call.stop_deadline))
-                self._greeting, self._version = (connection, hello), version
+                self._greeting = connection, hello
                 group.changed.notify_all()
             while True:
                 self._take_messages(connection.receive_batch())
@@ -239,7 +239,7 @@ class Replica:
         group = self._group
         with group.changed:
             for kind, number, extra, data in messages:
-                self._last_received = self._last_received + 1 if self._version else number
+                self._last_received += 1
                 self._unconfirmed_bytes += len(data) + _MESSAGE_OVERHEAD_BYTES
                 call = self.sent.get(number)
                 value = _values.claim(data, self._shared) if kind in (VALUE, ITEM) else data
@@ -327,9 +327,7 @@ class Replica:
 
     def _admit(self) -> bool:
         """Number the group's next call, if there is room for one."""
-        while isinstance(call := self._group.take(self), StreamCall) and not self._version:
-            call.finish(FAILED, Error(f"stream() requires gpl 0.3.0 or newer, but {self._group.title} was started by "
-                                      "an older one. Upgrade gpl on its machine, and create the actor again"))
+        call = self._group.take(self)
         if not call:
             return False
         self._last_sent += 1

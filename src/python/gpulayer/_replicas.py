@@ -29,7 +29,7 @@ class Replicas:
         self.is_generator = False
         self.request: dict[str, Any] = {}  # is added to that of each job
         if concurrency > 1:
-            self.request = {"concurrency": concurrency, "requires": "an actor's concurrency"}
+            self.request = {"concurrency": concurrency}
         self.changed = threading.Condition()
         self.all: list[Replica] = []
         self.primary: Replica | None = None

@@ -138,7 +138,7 @@ class PythonCalls:
         return _arguments.Reader(directories, self.header.get("futures", ()), self.caller and self.caller.get).arguments(data)
 
     def result(self, value):
-        if "shared" not in self.header:  # the package of gpl 0.1.0
+        if "shared" not in self.header:  # A stored call may lack the key.
             return [_pickling.dumps(value, "the result", True)]
         if "detached" not in self.header and "always_stores" not in self.header:
             if scalar := _values.scalar_pickle(value):

@@ -24,8 +24,7 @@ def spawn(function: Any, options: Mapping[str, Any], arguments: _jobs.Arguments)
     if message := refusal("spawn", options):
         raise Error(f"spawn() {message}")
     answers: list[Any] = []
-    calls = _jobs.submit(function, options, [arguments], lambda _, __, data: answers.append(data),
-                         requires="spawn()", detached=True)
+    calls = _jobs.submit(function, options, [arguments], lambda _, __, data: answers.append(data), detached=True)
     try:
         with _waits.waiting_for(calls.number.inputs):
             calls.has_ended.wait()

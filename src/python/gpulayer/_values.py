@@ -22,7 +22,7 @@ _ARRAY_REDUCERS = {("numpy", "ndarray"): _arrays.reduce_array, ("torch", "Tensor
 class Serialized:
     """A value as `pieces`, which refer to the value's own memory. Use them before the value can change.
 
-    Without `packs`, it is a pickle that gpl 0.1.0 can load. `reduce` is tried first for each object.
+    Without `packs`, it is a plain pickle. `reduce` is tried first for each object.
     """
 
     def __init__(self, value: Any, what: str, packs: bool, goes_back: bool = False,
@@ -40,7 +40,6 @@ class Serialized:
         # The pickler refers to this object, so keeping it would make a cycle that holds the value's memory.
         self.mutable: Mapping[int, Any] = pickler.mutable() if finds_mutable else {}
         self.main_names: set[str] = pickler.main_names
-        self.has_buffers = bool(buffers)
         if buffers:
             self._append(buffers)
         self.size = _segments.size_of(self.pieces)

@@ -140,7 +140,7 @@ Result<std::vector<posix::Fd>> copy_standard_input(const Step& step,
   if (local <= 1 && local == std::ssize(readers)) return copies;
   if (!S_ISREG(status.st_mode)) {
     if (is_input_exhausted()) return copies;
-    // Slurm drains such a pipe, but gpl 0.2.0 leaves it to the script.
+    // Slurm drains such a pipe, which silently ends a `while read` loop after one round.
     if (local <= 1 && !is_in_place(posix::command_here({})) && parent_shares_input()) {
       gang::report_line(
           "srun: warning: tasks on other nodes get no input from a pipe that the script also "

@@ -22,8 +22,6 @@ class StepReader {
 
   Status read(const Option& option) {
     const auto& [name, value] = option;
-    // gpl 0.2.0 lets the remaining tasks finish.
-    if (name == "wait" && !is_in_place(caller_)) return success();
     if (has_word("ntasks nodes ntasks-per-node ntasks-per-gpu cpus-per-task", name)) {
       const Result<std::uint32_t> count = parse_count(option);
       if (!count.ok()) return count.error();

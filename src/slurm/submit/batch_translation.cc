@@ -367,8 +367,6 @@ class BatchTranslation {
         base);
     if (const auto input = text_of("input"))
       batch.input = *input == "none" ? "" : path_in_job(cli::expand_home(*input), base);
-    batch.has_newer_steps =
-        variables_.contains("SLURM_OVERCOMMIT") || variables_.contains("SLURM_NTASKS_PER_GPU");
     if (const auto error = text_of("error"))
       batch.error = path_in_job(cli::expand_home(*error), base);
     if (is_array && !flags_.has("no-stage")) {

@@ -31,13 +31,8 @@ Result<std::vector<std::string>> read_host_names(const std::string& value) {
 
 Status read_host_directive(const Option& option, BatchOptions& to) {
   Result<std::vector<std::string>> names = read_host_names(option.value);
-  if (names.ok()) {
-    (option.name == "exclude" ? to.hosts.excluded : to.hosts.allowed) = std::move(names).value();
-    return success();
-  }
-  const std::string problem = "--" + option.name + ": " + names.error().message;
-  if (*to.batch.is_in_place) return Error{Code::invalid, problem};
-  to.notes.push_back("warning: skipped " + problem);  // gpl 0.2.0 accepts any value
+  if (!names.ok()) return Error{Code::invalid, "--" + option.name + ": " + names.error().message};
+  (option.name == "exclude" ? to.hosts.excluded : to.hosts.allowed) = std::move(names).value();
   return success();
 }
 

@@ -25,12 +25,6 @@ void reject_path(WebExchange& exchange) {
   exchange.fail(HttpStatus::not_found, "no such path: " + in_quotes(exchange.request().path));
 }
 
-void reject_for_old_peer(WebExchange& exchange) {
-  exchange.fail(HttpStatus::not_implemented,
-                "the peer runs gpl " + exchange.session().peer_version() +
-                    ", which does not report this. Upgrade it to gpl " GPL_VERSION);
-}
-
 /// Looks up the job first, because a peer's refusal does not distinguish 403 from 404.
 void route_job(WebExchange& exchange, JobId id, std::string_view suffix) {
   const auto endpoint = suffix.empty()             ? get_web_job
@@ -42,7 +36,6 @@ void route_job(WebExchange& exchange, JobId id, std::string_view suffix) {
                         : suffix == "/log"         ? get_web_log
                                                    : nullptr;
   if (endpoint == nullptr) return reject_path(exchange);
-  if (suffix == "/resources" && exchange.is_limited()) return reject_for_old_peer(exchange);
   exchange.query_jobs(
       {{{wire::JobQuery::Which::range, id, id, true}}, true},
       [&exchange, id, endpoint](const std::vector<wire::JobSummary>& jobs) {
@@ -120,7 +113,6 @@ void WebApi::route(WebExchange& exchange) const {
                         : path == "/api/usage"    ? get_web_usage
                                                   : nullptr;
   if (endpoint == nullptr) return reject_path(exchange);
-  if (exchange.is_limited()) return reject_for_old_peer(exchange);
   endpoint(exchange);
 }
 

@@ -84,7 +84,7 @@ void query_gpu_load(WebExchange& exchange, wire::ClusterStatus status, wire::Ask
     exchange.succeed(
         {{"span_ms", span}, {"gpus", list_of(client::list_gpus(status, load), web_gpu_json)}});
   };
-  if (exchange.is_limited() || gpus == 0) return respond({});
+  if (gpus == 0) return respond({});
   exchange.query<wire::ClusterLoad>(request, std::move(respond));
 }
 
@@ -108,7 +108,6 @@ void get_web_cluster(WebExchange& exchange, const std::string& peers) {
                           {"unprotected", status.unprotected},
                           {"version", GPL_VERSION},
                           {"peer_version", exchange.session().peer_version()},
-                          {"limited", exchange.is_limited()},
                           {"peers_argument", peers.empty() ? "" : shell_words({"--peers", peers})},
                           {"peers", list_of(status.peers, views::peer_json)}});
       });

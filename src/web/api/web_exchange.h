@@ -25,8 +25,6 @@ class WebExchange {
   client::Session& session() const { return session_; }
   const Request& request() const { return request_; }
   bool is_finished() const { return !respond_; }
-  /// Whether the peer runs gpl 0.1.0.
-  bool is_limited() const { return session_.level() < wire::AskLoad::added_in; }
 
   /// Returns a numeric parameter, or `fallback` if it is absent. Responds with 400 and returns
   /// nothing if it is invalid.

@@ -1,8 +1,6 @@
 // The endpoints of `gpl web` that list jobs.
 #include <algorithm>
 
-#include "gpl/client/job_choice.h"
-#include "gpl/client/job_words.h"
 #include "gpl/core/text.h"
 #include "gpl/core/unknown_queue.h"
 #include "web/api/web_endpoints.h"
@@ -15,7 +13,6 @@ using JobSummaries = std::vector<wire::JobSummary>;
 
 constexpr std::uint32_t default_job_page = 50;
 constexpr std::uint32_t max_job_page = 200;
-constexpr std::uint64_t max_scanned_jobs = 2000;
 
 std::optional<JobCategory> parse_job_category(const std::string& name) {
   if (name.empty()) return JobCategory::any;
@@ -24,39 +21,13 @@ std::optional<JobCategory> parse_job_category(const std::string& name) {
   return std::nullopt;
 }
 
-/// `next_before` applies if all jobs fit on the page.
-void send_job_page(WebExchange& exchange, JobSummaries jobs, std::size_t limit, JobId next_before) {
+void send_job_page(WebExchange& exchange, JobSummaries jobs, std::size_t limit) {
+  JobId next_before;
   if (jobs.size() > limit) {
     jobs.resize(limit);
     next_before = jobs.back().id;
   }
   exchange.succeed({{"jobs", list_of(jobs, web_job_json)}, {"next_before", or_null(next_before)}});
-}
-
-bool matches_job_filter(const wire::JobSummary& job, const wire::JobFilter& filter) {
-  if (filter.state != JobCategory::any && filter.state != job_category(job) &&
-      (filter.state != JobCategory::active || job.outcome) &&
-      (filter.state != JobCategory::failed || !client::has_failed(job)))
-    return false;
-  const std::string user = client::format_user(job);
-  if (!filter.user.empty() && user != filter.user && !user.starts_with(filter.user + "@"))
-    return false;
-  const std::string text = to_lower(job.name + " " + joined(job.command, " ") + " " + user);
-  return std::ranges::all_of(split(filter.text, ' '), [&](std::string_view word) {
-    return word == std::to_string(job.id.value) || text.find(to_lower(word)) != std::string::npos;
-  });
-}
-
-/// gpl 0.1.0 cannot filter, so each page filters a bounded range of jobs here.
-void scan_job_page(WebExchange& exchange, const wire::JobFilter& filter, JobId last) {
-  const JobId first{last.value - std::min(last.value, max_scanned_jobs) + 1};
-  exchange.query_jobs(
-      {{{wire::JobQuery::Which::range, first, last, true}}},
-      [&exchange, filter, first](JobSummaries jobs) {
-        std::erase_if(
-            jobs, [&](const wire::JobSummary& job) { return !matches_job_filter(job, filter); });
-        send_job_page(exchange, std::move(jobs), filter.limit, first.value > 1 ? first : JobId{});
-      });
 }
 
 wire::ListJobs filtered_job_list(const wire::JobQuery& query, wire::JobFilter filter) {
@@ -84,21 +55,14 @@ void get_web_jobs(WebExchange& exchange) {
     return exchange.fail(HttpStatus::bad_request,
                          "the search text and the user are limited to " +
                              counted(wire::JobFilter::max_text_bytes, "byte"));
-  if (*before == 1) return send_job_page(exchange, {}, *limit, {});
+  if (*before == 1) return send_job_page(exchange, {}, *limit);
 
-  if (exchange.is_limited()) {
-    if (*before != 0) return scan_job_page(exchange, filter, JobId{*before - 1});
-    return exchange.query_jobs(
-        {{{Which::last, {}, {}, true}}}, [&exchange, filter](const JobSummaries& newest) {
-          scan_job_page(exchange, filter, newest.empty() ? JobId{1} : newest.front().id);
-        });
-  }
   ++filter.limit;  // the extra job shows whether another page follows
   wire::JobQuery query{Which::all, {}, {}, true};
   if (*before != 0) query = {Which::range, JobId{1}, JobId{*before - 1}, true};
   exchange.query_jobs(
       filtered_job_list(query, std::move(filter)),
-      [&exchange, limit](const JobSummaries& jobs) { send_job_page(exchange, jobs, *limit, {}); });
+      [&exchange, limit](const JobSummaries& jobs) { send_job_page(exchange, jobs, *limit); });
 }
 
 void get_web_queue(WebExchange& exchange) {

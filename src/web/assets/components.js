@@ -39,7 +39,7 @@ export const note = (...text) => h("p.muted", {}, ...text);
 /** @param {Content[]} text */
 export const warning = (...text) => h("p.notice.warning", {}, ...text);
 
-const ERROR_TITLES = new Map([[403, "No permission"], [404, "Not found"], [501, "The cluster needs a newer gpl"]]);
+const ERROR_TITLES = new Map([[403, "No permission"], [404, "Not found"]]);
 
 /**
  * Shows a resource's data, or why there is none.

@@ -122,10 +122,9 @@ export function gpusView(scope) {
     /** @type {import("./resource.js").Resource<import("./types.js").Gpus>} */
     const resource = scope.poll(withQuery("gpus", {span: spanSeconds(), points: 60}),
       status && status.peers.length > 20 ? 5000 : undefined);
-    const counts = status && status.limited ? null : scope.poll("counts").data;
+    const counts = scope.poll("counts").data;
     return h("div.stack", {},
       heading("GPUs", status && h("span.muted.trailing", {}, status.headline)),
-      status && status.limited && warning("The connected peer runs gpl 0.1.0, which does not report GPU load."),
       loaded(cluster, ({peers}) => loaded(resource, ({gpus}) => [
         gpus.length ? summary(gpus, counts) : placeholder(
           peers.some((peer) => peer.awaits_gpus) ? "No GPUs have been found yet" : "This cluster has no GPUs",

@@ -6,7 +6,7 @@
  * @typedef {{peer: string, id: string, state: string, part: string?, labels: Record<string, string>, closed: string?,
  *   cpus: number, cpus_held: number, memory_bytes: number?, memory_held_bytes: number, awaits_gpus: boolean,
  *   reservations: Reservation[], drain_deadlines: {device: string?, at_ms: number, by: string}[]}} Peer
- * @typedef {{headline: string, leader: string?, limited: boolean, peers_argument: string, peers: Peer[]}} Cluster
+ * @typedef {{headline: string, leader: string?, peers_argument: string, peers: Peer[]}} Cluster
  * @typedef {{running: number, queued: number, held: number, blocked: number, ended: number,
  *   longest_wait_ms: number?}} Counts
  */

@@ -52,8 +52,7 @@ def run(script):
 
 
 connection = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-if connection.connect_ex("/run/gpl/helper.sock") != 0:
-    connection.connect("/run/gpl-helper.sock")
+connection.connect("/run/gpl-helper.sock")
 
 for name in ("root", "0", "gpl", "local:0", "local:root", "user:root", "user:gpl", "user:daemon", "user:-s", "member:x",
              "gpl-10000000", "gpl-2194967296", "gpl--1", "", "x" * 300):

@@ -41,19 +41,6 @@ std::optional<wire::Refused> if_ambiguous(const ClusterState& state, const std::
                        std::nullopt};
 }
 
-/// A leader from before level 4 compares GPU memory exactly, and would never place such a job.
-bool needs_nominal_size(const ClusterState& state, const JobDescription& job, Instant now) {
-  Requirement exact = job.requirement;
-  if (state.feature_level() >= 4 || min_gpu_memory(exact) == exact.gpu_memory_bytes.value_or(0))
-    return false;
-  --*exact.gpu_memory_bytes;  // no longer a whole number of GiB
-  const auto is_impossible = [&](const Requirement& requirement) {
-    return explain_new(state, requirement, true, now, least_peers(job.shape), job.spec.time_limit)
-               .verdict == Verdict::never;
-  };
-  return is_impossible(exact) && !is_impossible(job.requirement);
-}
-
 }  // namespace
 
 bool all_have_reported(const Consensus& consensus) {
@@ -116,13 +103,6 @@ std::variant<command::Submit, wire::Refused> admit(const ClusterState& state,
     if (const std::string links = format_gang_obstacle(state, job, now);
         !links.empty() && all_reported && state.pools().empty())
       return wire::Refused{exit_failed, links + ", or pass --allow-pending to wait", std::nullopt};
-    if (needs_nominal_size(state, job, now))
-      return wire::Refused{exit_failed,
-                           "the GPUs have slightly less than " +
-                               format_memory_size(*job.requirement.gpu_memory_bytes) +
-                               " of memory, which is accepted only once the whole cluster is "
-                               "upgraded. Pass a smaller --gpu-memory",
-                           std::nullopt};
   }
   return command::Submit{asked.request, submitter, job, std::move(placings), now};
 }

@@ -131,7 +131,7 @@ class ForgetJobAnswer : public AnsweringWith<ForgetContext> {
     const JobRecord* job = context().replicated.known_job(asked_.job);
     if (job == nullptr) return false;
     const ClusterState& state = *context().replicated.known_state();
-    if (job->feature_level() < StoredPart::added_in)
+    if (job->rules->has_no_rows)
       return is_spread(*job->description) || !job->checkpoints.empty() ||
              state.try_of(job->id, {}) > 1 || job->ran_on == context().names.of(peer);
     const auto has_copy = [&](const CopyItem& item) {

@@ -28,19 +28,6 @@ class RerunAnswer : public AnsweringWith<RerunContext> {
         copy_fields(use, found.begin()->second, job);
       original_trees_ = trees_of(job);
       original_tree_ = job.tree;
-      // An older client has derived its description from one without the nodes.
-      if (*rerun_.description && is_gang_array(job) &&
-          session().level() < decltype(Array::gang)::added_in)
-        return refuse(
-            Error{Code::unsupported,
-                  "rerunning an array with --nodes needs gpl 0.4.0. Upgrade this client"});
-      if (*rerun_.description && session().level() < decltype(job.line_use)::added_in &&
-          (*job.line_use != LineUse::argument || (job.checkpoint && *job.checkpoint->is_pattern) ||
-           std::ranges::any_of(*job.spec.inputs, [](const JobInput& input) {
-             return !input.layers->empty() || *input.is_by_task;
-           })))
-        return refuse(
-            Error{Code::unsupported, "changing this job needs gpl 0.4.0. Upgrade this client"});
       if (*rerun_.description) job = **rerun_.description;
       job.requirement.shell = rerun_.shell;
       if (!*job.spec.layout) job.spec.layout = found.begin()->second.spec.layout;

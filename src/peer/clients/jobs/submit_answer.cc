@@ -11,7 +11,6 @@
 #include "gpl/core/owner.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
-#include "gpl/core/upgrade.h"
 #include "gpl/posix/clock.h"
 #include "gpl/raft/entry.h"
 #include "gpl/wire/codec.h"
@@ -119,8 +118,6 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
         return answer(disk_full_refusal(context().local.identity, *full));
       return context().eviction.make_room(0, guarded([this] { submit(); }));
     }
-    if (Status level = check_feature_level(*state, required_level(asked_.job)); !level.ok())
-      return answer(not_applied(level.error()));
     // Otherwise the cluster would decrypt another job's values for this one.
     if (!asked_.job.spec.sealed->empty())
       return refuse(Error{Code::invalid, "a submission cannot contain encrypted values"});
@@ -158,7 +155,7 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
       const JobRecord* producer = state.find_job(input.job);
       if (producer != nullptr && session().job_for(question(), input.job, true) == nullptr)
         return false;
-      if (producer != nullptr && producer->feature_level() >= StoredPart::added_in) continue;
+      if (producer != nullptr && !producer->rules->has_no_rows) continue;
       refuse(Error{
           Code::not_found,
           "the job needs " + in_quotes(input.path) + " from " + name_of_job(input.job) +
@@ -241,8 +238,7 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
     const Submitter& above = parent->submitter;
     const std::string_view person = person_of(*parent);
     if (above.device->empty() &&
-        (state.feature_level() < decltype(Submitter::counted_as)::added_in ||
-         (session().owns(*parent) && *above.counted_as == *owner.counted_as &&
+        ((session().owns(*parent) && *above.counted_as == *owner.counted_as &&
           above.person == owner.person) ||
          !session().is_from_job()))
       return;
@@ -362,13 +358,7 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
     // copied.
     if (asked_.attached && worker && !asked_.job.requirement.data.empty())
       held_limit_ = context().local.loop.after(held_for_attached_within, held);
-    propose_submit(context(), std::move(command), on_applied, is_in_burst());
-  }
-
-  bool is_in_burst() const {
-    const ClusterState* state = context().replicated.state();
-    return *asked_.is_in_burst && state != nullptr &&
-           state->feature_level() >= command::RepeatSubmit::added_in;
+    propose_submit(context(), std::move(command), on_applied, *asked_.is_in_burst);
   }
 
   /// The peer that `plan_copies` chooses for trees that no worker needs whole.
@@ -397,7 +387,7 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
         local.note("cannot copy a job's files to a second peer: " + holder.error().message);
       done();
     };
-    if (is_in_burst() && item.secrets.empty())
+    if (*asked_.is_in_burst && item.secrets.empty())
       return context().tree_copies.share_first_copy(item, worker, copied);
     context().tree_copies.make_first_copy(item, worker, copied);
   }

@@ -137,12 +137,6 @@ void signal_task(const TaskContext& context, ClientSession& session, const OpenQ
   const std::optional<Fence> attempt =
       attempt_for(context, session, question, asked.job, asked.task);
   if (!attempt) return;
-  if (*asked.target != SignalTarget::usual && context.keeper.level() < 4)
-    return session.refuse(
-        question,
-        Error{Code::unsupported,
-              name_of_job(asked.job) +
-                  " was started by an earlier release of gpl, which cannot signal its steps"});
   context.keeper.send(wire::to_keeper::Signal{*attempt, asked.signal, asked.target});
   session.answer(question, wire::Done{});
 }

@@ -157,7 +157,7 @@ void AdminActions::record_pending() {
   for (auto& [number, event] : std::exchange(pending_, {})) record(std::move(event));
 }
 
-/// A response may be sent while an entry is being applied. Below level 3 the proposal is dropped.
+/// A response may be sent while an entry is being applied.
 void AdminActions::record(AuditEvent event) {
   const SessionContext& context = session_.context_;
   context.local.loop.at_end_of_turn(context.ticket.guard([&context, event = std::move(event)] {

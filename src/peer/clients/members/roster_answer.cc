@@ -4,7 +4,6 @@
 
 #include "gpl/auth/join_ticket.h"
 #include "gpl/core/text.h"
-#include "gpl/core/upgrade.h"
 #include "gpl/posix/clock.h"
 #include "peer/clients/answers.h"
 #include "peer/clients/members/member_listing.h"
@@ -47,13 +46,7 @@ bool is_closing(const RosterContext& context, const ClientSession& session) {
 void change_roster(const RosterContext& context, ClientSession& session,
                    const OpenQuestion& question, const RequestId& request, RosterChange change,
                    const RosterResponse& respond = nullptr) {
-  const ClusterState* known = session.state_for(question);
-  if (known == nullptr) return;
-  if (const Status level = check_feature_level(*known, command::ChangeRoster::added_in);
-      !level.ok())
-    return level.error().code == Code::busy
-               ? session.answer(question, wire::Again{level.error().message})
-               : session.refuse(question, level.error());
+  if (session.state_for(question) == nullptr) return;
   const RosterSync::Saved confirm =
       session.guarded([&context, &session, question, respond](const Status& saved) {
         if (!saved.ok())

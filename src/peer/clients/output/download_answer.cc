@@ -52,7 +52,7 @@ std::optional<PeerId> far_file(const ClientSession& session, JobId job, TaskId t
 }
 
 /// Sends a piece of a file from the peer that listed it to this session, or else from any peer.
-/// This serves gpl 0.1.0 and the files that have no manifest.
+/// This serves the files that have no manifest.
 class FileAnswer : public AnsweringWith<DownloadContext> {
  public:
   FileAnswer(ClientSession& session, OpenQuestion question, const DownloadContext& context,

@@ -11,11 +11,9 @@
 #include "gpl/core/copies.h"
 #include "gpl/core/job.h"
 #include "gpl/core/text.h"
-#include "gpl/core/upgrade.h"
 #include "peer/base/job_news.h"
 #include "peer/base/task_ranges.h"
 #include "peer/clients/answers.h"
-#include "peer/clients/older_clients.h"
 #include "peer/clients/output/output_gaps.h"
 #include "peer/clients/output/output_reads.h"
 #include "peer/execution/output/follower.h"
@@ -36,8 +34,7 @@ bool is_ahead_of_state(const FollowContext& context, JobId job) {
          !is_forgotten(*state, job);
 }
 
-/// Jobs of earlier releases have no StoredTasks rows, and their workers may not confirm attempts.
-bool has_output_rows(const JobRecord& job) { return job.feature_level() >= StoredPart::added_in; }
+bool has_output_rows(const JobRecord& job) { return !job.rules->has_no_rows; }
 
 /// Streams a job's output in two phases. First it reads a job with one task from one peer, or an
 /// array or a gang from each of its workers. Then it compares the result with the state, reads what
@@ -123,12 +120,6 @@ void FollowAnswer::route() {
   if (job == nullptr) return route_unknown_job(state);
   if (!std::exchange(has_seen_job_, true)) {
     if (!is_authorized_ && !session().may_change(question(), job->id)) return;
-    // Such a client gets no description, so it would succeed without downloading the --out files.
-    if (constexpr FeatureLevel level = decltype(Array::gang)::added_in;
-        session().level() < level && is_gang(*job->description) &&
-        !is_usable_at(*job->description, session().level()))
-      return refuse(
-          Error{Code::unsupported, "the output of this job needs gpl 0.4.0. Upgrade this client"});
     confirms_ = has_output_rows(*job);
     if (is_spread(*job->description)) {
       reads_.clear();  // while the log was closed, it may have been taken for a single job
@@ -234,7 +225,7 @@ void FollowAnswer::route_spread_job(const ClusterState& state, const JobRecord& 
   has_output_rows(job) ? verify(state, job) : route_without_rows(state, job);
 }
 
-/// The fallback for jobs of earlier releases: all connected peers are queried whether they have
+/// For a job without rows: all connected peers are queried whether they have
 /// output.
 void FollowAnswer::route_without_rows(const ClusterState& state, const JobRecord& job) {
   const bool is_single = !is_spread(*job.description);

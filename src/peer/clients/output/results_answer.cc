@@ -27,20 +27,6 @@ std::size_t encoded_size(const wire::ResultFile& file) {
          (*file.stored ? file.stored->value().content.size() : 0);
 }
 
-/// gpl 0.1.0 expects only files that it can fetch, and none that `--out` has delivered.
-void reduce_for_first_release(wire::Results& results) {
-  std::string unavailable;
-  std::erase_if(results.files, [&](const wire::ResultFile& file) {
-    const std::optional<wire::StoredFile>& stored = *file.stored;
-    if (!stored) return false;
-    if (stored->use == wire::FileUse::delivered) return true;
-    if (stored->holders.empty() && unavailable.empty() && !stored->unavailable.empty())
-      unavailable = file.path + " " + stored->unavailable;
-    return stored->holders.empty();
-  });
-  if (results.lacking.empty()) results.lacking = unavailable;
-}
-
 /// Waits for the job to end, unless the request is for the files so far. A client gets the files of
 /// all peers, and another peer those of this one.
 class ResultsAnswer : public AnsweringWith<ResultsContext> {
@@ -143,12 +129,6 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
     if (!merged.ok()) return refuse(merged.error());
     auto& [results, listed_by, removed] = merged.value();
     const JobRecord* job = context().replicated.known_job(request_.job);
-    // An older client would drop the files of all nodes but the first.
-    if (job != nullptr && is_gang_array(*job->description) &&
-        session().level() < decltype(Array::gang)::added_in)
-      return refuse(
-          Error{Code::unsupported,
-                "the files of an array with --nodes need gpl 0.4.0. Upgrade this client"});
     if (const Grid* grid = job != nullptr ? grid_of(*job->description) : nullptr) grid_ = *grid;
     auto& far_files = session().far_files[request_.job];
     for (std::size_t i = 0; i < results.files.size(); ++i) {
@@ -162,8 +142,7 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
           return peer == context().local.identity.peer;
         });
       // A client that has followed a running file also reads its end in pieces.
-      if (*file.stored && is_current_release() && !far_files.contains({file.task, file.path}))
-        continue;
+      if (*file.stored && !far_files.contains({file.task, file.path})) continue;
       if (listed_by[i].value_or(context().local.identity.peer) == context().local.identity.peer)
         far_files.erase({file.task, file.path});
       else
@@ -180,10 +159,6 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
     return outcome == Outcome{Exited{0}};
   }
 
-  bool is_current_release() const {
-    return session().level() >= decltype(wire::ResultFile::stored)::added_in;
-  }
-
   void send(wire::Results results) {
     const ClusterState* state = context().replicated.known_state();
     if (const Caller& caller = session().caller();
@@ -191,14 +166,8 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
         (state == nullptr || !needs_content(*state, caller.worker, request_)))
       for (wire::ResultFile& file : results.files)
         if (*file.stored && !file.is_link) (*file.stored)->content.clear();
-    if (is_current_release()) {
-      results_ = std::move(results);
-      return go_on();
-    }
-    reduce_for_first_release(results);
-    if (results.files.empty() && !results.lacking.empty())
-      return refuse(Error{Code::not_found, results.lacking});
-    answer(std::move(results));
+    results_ = std::move(results);
+    go_on();
   }
 
   wire::AskResults request_;

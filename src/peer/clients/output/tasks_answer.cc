@@ -96,10 +96,6 @@ class TasksAnswer : public AnsweringWith<ResultsContext> {
     for (const PeerId peer : sources.required)
       if (peer != context().local.identity.peer && context().search.mesh.is_up(peer))
         peers.push_back(peer);
-    for (const PeerId peer : peers)
-      if (const PeerRecord* record = state.find_peer(peer);
-          record != nullptr && record->offer.feature_level < wire::AskTasks::added_in)
-        refusal_ = " (" + record->offer.name + " needs gpl " GPL_VERSION " to report metrics)";
     ask_each(peers, request_, request_.metrics.empty() ? task_times_timeout : task_metrics_timeout,
              [this](const Said& responses) {
                for (const auto& [peer, response] : responses)

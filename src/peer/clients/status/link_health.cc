@@ -42,7 +42,10 @@ std::vector<wire::HealthRow> link_rows(const ClusterState& state, const Mesh& me
                                        const PeerNames& names, const ConsensusFacts& consensus) {
   using Level = wire::HealthRow::Level;
   std::vector<wire::HealthRow> rows;
-  if (consensus.leader == PeerId{} && state.peers().size() > 1)
+  if (consensus.leader == PeerId{} && !mesh.incompatible_peers().empty())
+    rows.push_back(
+        {Level::warn, "voters", "the queue waits for a majority of the voters to run one version"});
+  else if (consensus.leader == PeerId{} && state.peers().size() > 1)
     rows.push_back(
         {Level::warn, "voters",
          "no leader is reachable, so no job starts. 'gpl peers' shows the missing machines"});

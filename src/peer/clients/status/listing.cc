@@ -23,9 +23,8 @@
 #include "gpl/core/requeue.h"
 #include "gpl/core/session_edits.h"
 #include "gpl/core/text.h"
-#include "gpl/core/upgrade.h"
 #include "gpl/peer/offer.h"
-#include "gpl/wire/status_fields.h"
+#include "gpl/wire/client_message.h"
 #include "peer/clients/jobs/admission.h"
 #include "peer/clients/status/service_listing.h"
 #include "peer/execution/output/job_end.h"
@@ -120,27 +119,27 @@ void tell_placed(const ClusterState& state, const JobRecord& job, Instant now,
     const PeerRecord& peer = *state.find_peer(placed.peer);
     if (summary.why.empty()) {
       summary.why = format_idleness(state, placed);
-      if (!summary.why.empty()) summary.status->reason = JobReason::gpu_idle;
+      if (!summary.why.empty()) summary.status.reason = JobReason::gpu_idle;
     }
     if (is_being_requeued(job, placed) && summary.why.empty()) {
-      summary.status->reason = JobReason::requeued;
+      summary.status.reason = JobReason::requeued;
       summary.why = "being requeued";
     }
     if (*placed.is_preempted && summary.why.empty()) {
-      summary.status->reason = JobReason::preempted;
+      summary.status.reason = JobReason::preempted;
       summary.why = *job.description->preemptible || *peer.offer.ephemeral ? "being preempted"
                                                                            : "being stopped";
     }
     if (const auto eviction =
             summary.why.empty() ? find_coming_eviction(state, placed, now) : std::nullopt) {
-      summary.status->reason = JobReason::drain;
+      summary.status.reason = JobReason::drain;
       summary.why = format_eviction(*eviction, peer.offer.name, now);
     }
     // What runs there goes on, as far as anybody knows.
     if (peer.down_at) {
-      summary.status->reason = JobReason::lost_contact;
-      summary.why = std::string(wire::lost_contact_prefix) + " with " + peer.offer.name + " " +
-                    format_short(now - *peer.down_at) + " ago";
+      summary.status.reason = JobReason::lost_contact;
+      summary.why =
+          "lost contact with " + peer.offer.name + " " + format_short(now - *peer.down_at) + " ago";
     }
     for (const TaskRange& range : placed.tasks) out_of_reach += peer.down_at ? range.count() : 0;
     if (!placed.begun) continue;
@@ -152,7 +151,7 @@ void tell_placed(const ClusterState& state, const JobRecord& job, Instant now,
     summary.why = "saving results";
   if (out_of_reach > 0 && std::holds_alternative<Array>(job.description->shape))
     summary.why += ", " + counted(out_of_reach, "task") + " affected";
-  set_state(summary, summary.started_at ? JobState::running : JobState::starting);
+  summary.status.state = summary.started_at ? JobState::running : JobState::starting;
   tell_places(places, summary);
 }
 
@@ -180,7 +179,7 @@ std::string checkpoint_words(const ClusterState& state, const command::Checkpoin
 
 void tell_end(const ClusterState& state, const JobRecord& job, const wire::JobNotes& notes,
               wire::JobSummary& summary) {
-  set_state(summary, JobState::ended);
+  summary.status.state = JobState::ended;
   // What ended at once was never told to have started.
   summary.started_at = job.started_at ? job.started_at : notes.started_at;
   std::set<std::string> names;
@@ -193,21 +192,21 @@ void tell_end(const ClusterState& state, const JobRecord& job, const wire::JobNo
   tell_places(names, summary);
   summary.outcome = end_of(state, job.id).outcome;
   if (!job.failed_too_often) return;
-  summary.status->reason = JobReason::max_failures;
-  summary.why = wire::max_failures_text;
+  summary.status.reason = JobReason::max_failures;
+  summary.why = "stopped by --max-failures";
 }
 
 void tell_waiting(const ClusterState& state, const JobRecord& job, const wire::JobNotes& notes,
                   Instant now, wire::JobSummary& summary) {
   Wait wait = why_it_waits(state, job.id, now);
-  set_state(summary, wait.reason == JobReason::held         ? JobState::held
-                     : wait.reason == JobReason::dependency ? JobState::blocked
-                                                            : JobState::queued);
-  summary.status->reason = wait.reason;
+  summary.status.state = wait.reason == JobReason::held         ? JobState::held
+                         : wait.reason == JobReason::dependency ? JobState::blocked
+                                                                : JobState::queued;
+  summary.status.reason = wait.reason;
   summary.why = std::move(wait.text);
   if (const EnvironmentBuild* build = running_build(state, job)) summary.build = build->job;
   // An array between two of its tasks keeps its start time, and with it its rate.
-  if (summary.status->state == JobState::queued &&
+  if (summary.status.state == JobState::queued &&
       std::holds_alternative<Array>(job.description->shape) && job.ended_count > 0)
     summary.started_at = job.started_at ? job.started_at : notes.started_at;
 }
@@ -313,29 +312,24 @@ wire::PeerSummary summarise_peer(const ClusterState& state, PeerId id, Instant n
   summary.id = id;
   summary.view = with_all_holds(state.view_of(id));
   std::erase_if(*summary.view.rules, [&](const AccessRule& rule) { return rule.has_ended(now); });
-  set_state(summary, state_of(state, peer));
+  summary.state = state_of(state, peer);
   summary.up_at = peer.up_at;
   summary.is_ephemeral = peer.offer.ephemeral->has_value();
   summary.cpus_lent = peer.offer.host.cpus;
   summary.memory_lent_bytes = peer.offer.host.memory_bytes;
   summary.version = *peer.offer.version;
-  summary.feature_level = peer.offer.feature_level;
-  const std::optional<RetiringKeeper> keeper = older_keeper_of(state, id);
+  const std::optional<RetiringKeeper>& keeper = *peer.offer.retiring_keeper;
   summary.keeper_version = keeper ? keeper->version : *peer.offer.version;
   return summary;
 }
 
 }  // namespace
 
-HealthRow keeper_row(const std::string& of_peer, const std::optional<std::string>& of_keeper) {
+HealthRow keeper_row(const std::optional<std::string>& of_keeper) {
   if (!of_keeper)
     return {Level::fail, "keeper",
             "not connected, so no job can start here and running jobs cannot report. If this "
             "persists, run 'gpl worker restart' and check the worker's log"};
-  if (*of_keeper != of_peer)
-    return {Level::ok, "keeper",
-            "connected, version " + *of_keeper + ". It is replaced by version " + of_peer +
-                " when its jobs have ended"};
   return {Level::ok, "keeper", "connected, version " + *of_keeper};
 }
 
@@ -397,7 +391,7 @@ wire::JobSummary summarise(const ClusterState& state, JobId id, const ListingCon
   summary.id = id;
   summary.name = job->description->spec.name;
   summary.submitter = job->submitter;
-  summary.submitted_at_level = job->submitted_at_level;
+  summary.has_no_rows = job->rules->has_no_rows;
   summary.submitter_name = name_of_submitter(*job, context);
   if (!job->submitter.client.empty()) summary.user = *job->description->submitted_by;
   const JobSpec& spec = (context.whole != nullptr ? *context.whole : *job->description).spec;
@@ -440,10 +434,9 @@ wire::JobSummary summarise(const ClusterState& state, JobId id, const ListingCon
   if (job->description->checkpoint) {
     const bool is_saved =
         !job->checkpoints.empty() && !has_only_edits(*job, job->checkpoints.back());
-    summary.status->checkpoint = is_saved ? CheckpointState::saved : CheckpointState::not_saved;
-    summary.checkpoint = is_saved ? std::string(wire::checkpoint_saved_prefix) + " " +
-                                        checkpoint_words(state, job->checkpoints.back(), now)
-                                  : "not saved";
+    summary.status.checkpoint = is_saved ? CheckpointState::saved : CheckpointState::not_saved;
+    summary.checkpoint =
+        is_saved ? "saved " + checkpoint_words(state, job->checkpoints.back(), now) : "not saved";
     if (is_saved && *job->checkpoints.back().is_deleted) summary.checkpoint += "; deleted since";
   }
   if (job->description->checkpoint && !notes.unsaved.empty()) {
@@ -464,7 +457,7 @@ wire::JobSummary summarise(const ClusterState& state, JobId id, const ListingCon
 void tell_positions(const ClusterState& state, std::vector<wire::JobSummary>& jobs, Instant now) {
   std::map<JobId, wire::JobSummary*> queued;
   for (wire::JobSummary& job : jobs)
-    if (job.status->state == JobState::queued) queued[job.id] = &job;
+    if (job.status.state == JobState::queued) queued[job.id] = &job;
   if (queued.empty()) return;
   std::uint64_t position = 0;
   for (const JobId job : queue_order(state, now, most_places_counted)) {
@@ -530,7 +523,6 @@ wire::ClusterStatus cluster_status(const ClusterState& state, const ListingConte
             [](const wire::PeerSummary& a, const wire::PeerSummary& b) {
               return std::tie(a.view.name, a.id) < std::tie(b.view.name, b.id);
             });
-  status.feature_level = state.feature_level();
   tell_rates(state, now, status);
   list_active(state, context, now, status);
   const ClusterState::Ends& ends = state.ends();

@@ -21,8 +21,8 @@
 /// What `gpl doctor` is told by a running peer.
 namespace gpl::peer {
 
-/// `of_peer`: the version of this gpl; `of_keeper`: nothing while it is not connected.
-wire::HealthRow keeper_row(const std::string& of_peer, const std::optional<std::string>& of_keeper);
+/// `of_keeper`: the keeper's version, or nothing while it is not connected.
+wire::HealthRow keeper_row(const std::optional<std::string>& of_keeper);
 /// `fault`: why the log in this folder takes no more; "": it does.
 wire::HealthRow log_row(const std::string& folder, const std::string& fault);
 /// `probed`: what there is, before the limits.

@@ -96,7 +96,7 @@ std::set<PeerId> measuring_peers(const ClusterState& state, const JobRecord& job
   std::set<PeerId> peers(job.workers.begin(), job.workers.end());
   for (const JobWorker& worker : *job.attempt_peers) peers.insert(worker.id);
   for (const AttemptId id : state.placed_of(job.id)) peers.insert(state.find_placed(id)->peer);
-  if (peers.empty() && !job.ran_on.empty())  // submitted below feature level 3
+  if (peers.empty() && !job.ran_on.empty())  // see JobRules::has_no_rows
     for (const PeerId peer : state.peers())
       if (state.find_peer(peer)->offer.name == job.ran_on) peers.insert(peer);
   return peers;

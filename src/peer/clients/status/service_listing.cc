@@ -75,7 +75,7 @@ void summarise_service(const ClusterState& state, const JobRecord& job, const wi
   service.phase = service_phase(job, service);
   if (summary.why.empty() && state.ready_at(job.id)) {
     Wait wait = why_it_waits(state, job.id, now);
-    summary.status->reason = wait.reason;
+    summary.status.reason = wait.reason;
     summary.why = std::move(wait.text);
   }
 }

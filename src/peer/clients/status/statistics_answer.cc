@@ -4,7 +4,9 @@
 
 #include "gpl/core/call_grants.h"
 #include "gpl/posix/clock.h"
+#include "peer/base/pool.h"
 #include "peer/clients/answers.h"
+#include "peer/results/replicator.h"
 
 namespace gpl::peer {
 namespace {
@@ -17,6 +19,7 @@ class StatisticsAnswer : public AnsweringWith<StatisticsContext> {
     if (session().complete_state_for(question()) == nullptr) return;
     statistics_ = context().counters.counts();
     statistics_.source = context().local.identity.name;
+    statistics_.background_tasks = context().pool.pending() + context().replicator.pending();
     context().replicated.walk_jobs(
         ticket(), [this](const JobRecord& job) { count(job); },
         [this](bool is_complete) {

@@ -19,14 +19,12 @@
 #include "gpl/core/explain.h"
 #include "gpl/core/fair_share.h"
 #include "gpl/core/service.h"
-#include "gpl/core/upgrade.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
 #include "gpl/probe/last_crash.h"
 #include "gpl/probe/machine.h"
-#include "gpl/wire/status_fields.h"
+#include "gpl/wire/client_message.h"
 #include "peer/clients/answers.h"
-#include "peer/clients/older_clients.h"
 #include "peer/clients/status/link_health.h"
 #include "peer/clients/status/listing.h"
 
@@ -146,7 +144,7 @@ std::set<PeerId> peers_with_notes(const ClusterState& state, const JobRecord& jo
                                   bool is_close_look) {
   std::set<PeerId> peers;
   if (job.under_way_count + job.ended_count == 0) return peers;
-  if (job.feature_level() < StoredPart::added_in) {
+  if (job.rules->has_no_rows) {
     const std::vector<PeerId> all = is_close_look ? state.peers() : job.workers;
     return {all.begin(), all.end()};
   }
@@ -265,9 +263,6 @@ class ListAnswer : public NotesAnswer {
       listing.whole = described != whole.end() ? &described->second : nullptr;
       list.jobs.push_back(summarise(state, job->id, listing, posix::wall_clock()));
       if (listing.whole == nullptr && is_told_in_detail(*job)) list.jobs.back().why = options_lost;
-      // Given a description without its newer options, the client would rerun a different job.
-      if (listing.whole != nullptr && !is_usable_at(*listing.whole, session().level()))
-        list.jobs.back().description.reset();
       wire::JobSummary& summary = list.jobs.back();
       summary.is_own = session().owns(*job);
       summary.is_call = job->description->spec.calls.has_value();
@@ -317,13 +312,36 @@ std::string address_of(const StatusContext& context, PeerId peer) {
   return address ? net::to_text(*address) : "";
 }
 
-/// The log has versions only from feature level 3 on, and a link's hello is more recent anyway.
+/// The log's versions are out of date while there is no leader, or no link with the peer.
 void add_live_version(const StatusContext& context, wire::PeerSummary& peer) {
   if (peer.id == context.local.identity.peer) {
+    const std::optional<RetiringKeeper> earlier = context.keeper.outdated();
     peer.version = GPL_VERSION;
-    peer.keeper_version = context.keeper.hello() ? context.keeper.hello()->version : "";
+    peer.keeper_version = earlier ? earlier->version : GPL_VERSION;
   } else if (const wire::LinkHello* hello = context.mesh.hello_of(peer.id)) {
     peer.version = hello->version;
+  }
+}
+
+/// A state that has not caught up may lack these peers, and also this one.
+void add_incompatible_peers(const StatusContext& context, wire::ClusterStatus& status) {
+  const auto row_of = [&status](PeerId id, const std::string& name) -> wire::PeerSummary* {
+    const auto known = std::ranges::find(status.peers, id, &wire::PeerSummary::id);
+    if (known != status.peers.end()) return &*known;
+    if (!*status.is_incomplete) return nullptr;
+    wire::PeerSummary& added = status.peers.emplace_back();
+    added.id = id;
+    added.view.name = name;
+    added.up_at = posix::wall_clock();
+    return &added;
+  };
+  for (const wire::LinkHello& hello : context.mesh.incompatible_peers()) {
+    status.cannot_recover = true;
+    row_of(context.local.identity.peer, context.local.identity.name);
+    if (wire::PeerSummary* peer = row_of(hello.peer, hello.name)) {
+      peer->version = hello.version;
+      if (is_reachable(*peer)) peer->state = wire::PeerState::unreachable;
+    }
   }
 }
 
@@ -342,11 +360,8 @@ class ClusterAnswer : public NotesAnswer {
     const ClusterState* state = session().state_for(question());
     if (state == nullptr) return;
     const ConsensusFacts consensus = context().replicated.consensus().facts();
-    // A status without a leader is useful even if it is incomplete, to a client that can say so.
-    const bool may_be_incomplete =
-        consensus.leader == PeerId{} &&
-        session().level() >= decltype(wire::ClusterStatus::is_incomplete)::added_in;
-    if (!may_be_incomplete && session().complete_state_for(question()) == nullptr) return;
+    // A status without a leader is useful even if it is incomplete.
+    if (consensus.leader != PeerId{} && session().complete_state_for(question()) == nullptr) return;
     wire::ClusterStatus status =
         cluster_status(*state, listing_with_notes(false), posix::wall_clock());
     status.cluster = short_name(context().local.identity.cluster);
@@ -360,6 +375,7 @@ class ClusterAnswer : public NotesAnswer {
         session().has_every_right() && was_restored_lately(context().local.identity);
     status.history = state->history_limits();
     status.unprotected = consensus.unprotected;
+    add_incompatible_peers(context(), status);
     for (wire::PeerSummary& peer : status.peers) {
       peer.part = part_of(consensus, peer.id);
       peer.address = address_of(context(), peer.id);
@@ -373,7 +389,7 @@ class ClusterAnswer : public NotesAnswer {
       const bool lacks_witness =
           consensus.leader == PeerId{} && !state->roster().is_ephemeral(peer.id);
       if ((lacks_witness || is_left_behind) && !is_linked && !peer.view.unreachable_since)
-        set_state(peer, wire::PeerState::unreachable);
+        peer.state = wire::PeerState::unreachable;
     }
     answer(std::move(status));
   }
@@ -458,7 +474,6 @@ void tell_explanation(const StatusContext& context, ClientSession& session,
       if (const auto starts = estimate_starts(*state, posix::wall_clock(), asked.job);
           starts.contains(*asked.job))
         explanation.start->emplace() = starts.at(*asked.job);
-    wire::adapt_to_level(explanation, session.level());
     return session.answer(question, wire::Explained{std::move(explanation)});
   }
   if (const Status valid = validate(asked.requirement); !valid.ok())
@@ -490,14 +505,6 @@ void tell_explanation(const StatusContext& context, ClientSession& session,
   session.answer(question, wire::Explained{std::move(explanation)});
 }
 
-static wire::HealthRow shared_accounts_row(const ClusterState& state) {
-  if (state.feature_level() >= decltype(Submitter::account)::added_in)
-    return {Finding::Level::ok, "accounts", "shared with the cluster's other system workers"};
-  return {Finding::Level::warn, "accounts",
-          "shared-accounts has no effect until all machines run gpl 0.3.0. 'gpl peers' lists their "
-          "versions"};
-}
-
 /// A machine that is closed by a fault still counts as up everywhere else.
 static void add_closed_peers(const ClusterState& state, PeerId self, wire::Health& health) {
   for (const PeerId id : state.peers())
@@ -515,7 +522,7 @@ void tell_health(const StatusContext& context, ClientSession& session,
   const auto keeper = context.keeper.hello();
   const PeerOffer probed = context.lender.probed().value_or(PeerOffer());
   wire::Health health;
-  health.rows = {keeper_row(GPL_VERSION, keeper ? std::optional(keeper->version) : std::nullopt),
+  health.rows = {keeper_row(keeper ? std::optional(keeper->version) : std::nullopt),
                  log_row(context.local.state_folder + "/peer/log", fault ? fault->message : ""),
                  config::check_disk(context.local.state_folder),
                  memory_row(probed, context.lender.lending())};
@@ -525,10 +532,10 @@ void tell_health(const StatusContext& context, ClientSession& session,
       health.rows.push_back(std::move(row));
     add_closed_peers(*state, context.local.identity.peer, health);
   }
-  if (const ClusterState* state = context.replicated.known_state();
-      state != nullptr && config::is_system_state(context.local.state_folder) &&
+  if (config::is_system_state(context.local.state_folder) &&
       config::shares_accounts().value_or(false))
-    health.rows.push_back(shared_accounts_row(*state));
+    health.rows.push_back(
+        {Finding::Level::ok, "accounts", "shared with the cluster's other system workers"});
   for (wire::HealthRow& row : device_rows(probed)) health.rows.push_back(std::move(row));
   for (wire::HealthRow& row : context.lender.runtimes().findings())
     health.rows.push_back(std::move(row));

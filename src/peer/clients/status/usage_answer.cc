@@ -3,33 +3,15 @@
 #include <string>
 #include <utility>
 
-#include "gpl/core/upgrade.h"
 #include "gpl/posix/clock.h"
 #include "gpl/wire/usage_message.h"
 #include "peer/clients/answers.h"
 
 namespace gpl::peer {
-namespace {
-
-/// Returns null, after responding, if the cluster is below the level.
-const ClusterState* state_at_level(const UsageContext& context, ClientSession& session,
-                                   const OpenQuestion& question, FeatureLevel needed) {
-  const ClusterState* state = session.state_for(question);
-  if (state == nullptr) return nullptr;
-  const Status level = check_feature_level(*state, needed);
-  if (level.ok()) return state;
-  if (level.error().code == Code::busy || context.is_settling())
-    session.answer(question, wire::Again{level.error().message});
-  else
-    session.refuse(question, level.error());
-  return nullptr;
-}
-
-}  // namespace
 
 void propose_setting(const UsageContext& context, ClientSession& session,
                      const OpenQuestion& question, Command command) {
-  if (state_at_level(context, session, question, feature_level_of(command)) == nullptr) return;
+  if (session.state_for(question) == nullptr) return;
   context.replicated.propose(
       std::move(command), session.guarded([&session, question](const Result<Applied>& applied) {
         if (!applied.ok() && applied.error().code != Code::busy && !is_final(applied.error()))
@@ -53,11 +35,9 @@ void set_history_limits(const UsageContext& context, ClientSession& session,
                   command::SetHistoryLimits{asked.age, asked.jobs, posix::wall_clock()});
 }
 
-void report_usage(const UsageContext& context, ClientSession& session, const OpenQuestion& question,
+void report_usage(ClientSession& session, const OpenQuestion& question,
                   const wire::AskUsage& asked) {
-  if (session.complete_state_for(question) == nullptr) return;
-  const ClusterState* state = state_at_level(
-      context, session, question, *asked.days ? DailyUsage::added_in : AccountsPart::added_in);
+  const ClusterState* state = session.complete_state_for(question);
   if (state == nullptr) return;
   const Accounts& accounts = state->accounts();
   std::map<std::string, std::uint64_t> queued;

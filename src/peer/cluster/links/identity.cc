@@ -23,7 +23,8 @@ namespace gpl::peer {
 namespace {
 
 constexpr std::size_t most_identity_bytes = 4096;
-constexpr std::int64_t identity_form = 1;  ///< of the files
+/// Form 2 differs from 1 only in its number, with which earlier releases refuse to start.
+constexpr std::int64_t identity_form = 2;
 
 std::string folder_of(const std::string& state) { return state + "/peer"; }
 std::string identity_file(const std::string& state) { return folder_of(state) + "/identity"; }
@@ -37,7 +38,7 @@ Result<posix::Record> read_record(const std::string& path, const Error& damaged)
   if (form > identity_form)
     return Error{Code::unsupported,
                  path + " was written by a newer version of gpl. Run that version"};
-  if (form != identity_form) return damaged;
+  if (form < 1) return damaged;
   return record;
 }
 
@@ -128,6 +129,19 @@ Result<Identity> make_identity(const std::string& state, std::optional<std::uint
                                                 posix::Durability::synced);
   if (!written.ok()) return written.error();
   return identity;
+}
+
+void lock_out_earlier_releases(const std::string& state) {
+  const Result<posix::Record> found = read_record(identity_file(state), {Code::invalid, ""});
+  const Result<posix::Fd> directory = posix::open_folder(folder_of(state));
+  if (!found.ok() || !directory.ok() || found.value().number("form") == identity_form) return;
+  posix::Record record;
+  record.add("form", identity_form);
+  for (const auto& [key, value] : found.value().pairs())
+    if (key != "form") record.add(key, value);
+  // A peer starts on a full disk too. The next start tries again.
+  static_cast<void>(posix::replace_file_at(directory.value().get(), "identity", record.encode(),
+                                           posix::Durability::synced));
 }
 
 Status check_not_copied(const std::string& state, bool is_new) {

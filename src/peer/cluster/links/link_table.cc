@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdlib>
+#include <format>
 #include <utility>
 
 #include "gpl/core/text.h"
@@ -10,6 +11,7 @@
 #include "gpl/posix/clock.h"
 #include "gpl/probe/machine.h"
 #include "gpl/wire/codec.h"
+#include "gpl/wire/session_message.h"
 #include "peer/cluster/links/link_access.h"
 
 namespace gpl::peer {
@@ -35,7 +37,18 @@ std::string tame_text(const std::string& text, std::size_t at_most) {
   return out;
 }
 
+bool is_compatible(const wire::LinkHello& hello) { return *hello.protocol == wire::protocol; }
+
 }  // namespace
+
+std::string format_mismatch(const wire::LinkHello& other, const std::string& own_name) {
+  const bool is_behind = *other.protocol > wire::protocol;
+  return std::format(
+      "{} runs gpl {}, which cannot connect to gpl {} on {}. Run 'gpl init --upgrade', or install "
+      "gpl {} on {} and run 'gpl worker restart' there",
+      other.name, other.version, GPL_VERSION, own_name, is_behind ? other.version : GPL_VERSION,
+      is_behind ? own_name : other.name);
+}
 
 LinkTable::LinkTable(MeshBase& mesh, Mesh::Told& told, AddressBook& book, PeerDialer& dialer,
                      std::uint64_t process, Callbacks callbacks)
@@ -54,7 +67,7 @@ LinkTable::LinkTable(MeshBase& mesh, Mesh::Told& told, AddressBook& book, PeerDi
   own_.on_battery = probe::has_battery(probe::SystemRoot());
   own_.never_votes = mesh.options.never_votes;
   own_.epoch = mesh.options.epoch;
-  own_.newest_level = newest_feature_level;
+  own_.protocol = wire::protocol;
 }
 
 /// A callback of one of the connections may be running, so only their sockets close at once.
@@ -165,12 +178,11 @@ void LinkTable::set_epoch(std::uint64_t epoch) {
   for (const std::uint64_t number : numbers) drop(number);
 }
 
-void LinkTable::set_feature_level(FeatureLevel level) {
-  own_.cluster_level = level;
-  std::vector<std::uint64_t> outdated;
-  for (const auto& [peer, link] : linked_)
-    if (link->hello->level() < level) outdated.push_back(link->number);
-  for (const std::uint64_t number : outdated) drop(number);
+std::vector<wire::LinkHello> LinkTable::incompatible_peers() const {
+  std::vector<wire::LinkHello> hellos;
+  for (const auto& [peer, heard] : incompatible_)
+    if (mesh_.loop.now() < heard.second) hellos.push_back(heard.first);
+  return hellos;
 }
 
 void LinkTable::drop(std::uint64_t number) {
@@ -200,6 +212,7 @@ void LinkTable::after_end(const Link& link, Link::Stage was) {
 /// From here on it is the link with that peer.
 void LinkTable::take(Link& link) {
   greet(link);
+  incompatible_.erase(link.hello->peer);
   set_stage(link, Link::Stage::up);
   link.deadline.cancel();
   link.up_since = mesh_.loop.now();
@@ -216,6 +229,10 @@ void LinkTable::found_cluster(const Link& link) {
   const FoundCluster found{link.hello->cluster, link.address, link.hello->name};
   const auto tell = std::exchange(told_.cluster, nullptr);
   mesh_.closed = true;  // nothing more is to be said
+  if (!is_compatible(*link.hello) && told_.twin)
+    return std::exchange(told_.twin, nullptr)(
+        {Code::unsupported, "cluster " + short_name(found.cluster) + " uses this key, but " +
+                                format_mismatch(*link.hello, own_.name)});
   if (tell) tell(found);
 }
 
@@ -237,7 +254,10 @@ void LinkTable::greet(Link& link) {
   own_.wireless = probe::is_wireless(probe::SystemRoot());
   own_.said_at = posix::wall_clock();
   own_.process_began = began();
-  link.send(own_);
+  wire::LinkHello hello = own_;
+  link.is_probe = link.goal && probed_.contains(*link.goal);
+  if (link.is_probe) hello.cluster = 0;
+  link.send(hello);
 }
 
 void LinkTable::heard_first(Link& link, wire::LinkMessage message) {
@@ -247,15 +267,6 @@ void LinkTable::heard_first(Link& link, wire::LinkMessage message) {
   if (hello == nullptr) {
     mesh_.note_once(net::to_text(link.remote) + " did not identify itself");
     return drop(link.number);
-  }
-  // Release 78f5371 passes the handshake, but its log entries have another encoding: replication in
-  // either direction would corrupt a log. It has the version of 21ac9a7 and sends no `said_at`.
-  if (hello->version == "0.1.0" && hello->said_at == Instant{}) {
-    const std::string why = tame_text(hello->name, most_link_name_bytes) +
-                            " runs a gpl of format 1, which cannot connect to later releases. Stop "
-                            "its worker and start the new gpl there";
-    mesh_.note_once(why);
-    return refuse(link, why);
   }
   // Its clock may be days off.
   if (hello->said_at != Instant{})
@@ -309,24 +320,27 @@ void LinkTable::judge(Link& link) {
   const wire::LinkHello& hello = *link.hello;
   set_stage(link, Link::Stage::greeting);
   if (!check_access(link)) return;
-  // A worker's word must not make this peer discard its log or exit.
-  if (link.is_worker && (hello.epoch > own_.epoch || *hello.cluster_level > newest_feature_level))
-    return drop(link.number);
+  // A worker's word must not make this peer discard its log.
+  if (link.is_worker && hello.epoch > own_.epoch) return drop(link.number);
   if (mesh_.options.looks_for_cluster() && hello.cluster != 0) return found_cluster(link);
   if (hello.cluster == 0 && !link.dialled) {  // it only looks whether somebody is here
+    if (!is_compatible(hello) && hello.peer != PeerId{}) note_incompatible(hello);
     greet(link);
     return leave(link);
   }
   if (hello.cluster != own_.cluster) return refuse_foreign(link);
+  if (link.is_probe && is_compatible(hello)) {
+    if (link.goal) probed_.erase(*link.goal);
+    return drop(link.number);
+  }
   if (hello.process == own_.process) return met_itself(link);
   if (const PeerId* const wanted = link.wanted();
       wanted != nullptr && (*wanted != hello.peer || *wanted == own_.peer))
     not_there(link);
   if (hello.peer == own_.peer) return met_twin(link);
   if (hello.peer.value == 0) return drop(link.number);
+  if (!is_compatible(hello)) return met_other_protocol(link);
   if (hello.epoch != own_.epoch) return met_other_epoch(link);
-  if (*hello.cluster_level > newest_feature_level) return met_newer_cluster(link);
-  if (hello.level() < *own_.cluster_level) return refuse_outdated(link);
   if (Link* const old = link_to(linked_, hello.peer)) return judge_rival(link, *old);
   if (may_be_dialling(link)) return hold(link);
   take(link);
@@ -476,25 +490,21 @@ void LinkTable::met_other_epoch(Link& link) {
   if (epoch > own_.epoch && told_.fenced) told_.fenced(epoch);
 }
 
-/// It could not apply the log. The hello lets a release that knows feature levels end by itself.
-void LinkTable::refuse_outdated(Link& link) {
-  const std::string why = link.hello->name + " runs gpl " + link.hello->version +
-                          ", which does not support the cluster's feature level (" +
-                          std::to_string(*own_.cluster_level) + "). Install gpl " + own_.version +
-                          " there and run 'gpl worker restart'";
-  mesh_.note_once(why);
-  // gpl 0.1.0 would take a hello for acceptance, and report the link as up for a moment.
-  if (link.hello->level() > first_feature_level) greet(link);
-  refuse(link, why);
+/// An earlier release may take a hello for acceptance, and report the link as up for a moment. So
+/// it gets no hello in response, and is only probed from now on.
+void LinkTable::met_other_protocol(Link& link) {
+  note_incompatible(*link.hello);
+  if (link.goal) probed_.insert(*link.goal);
+  if (*link.hello->protocol > wire::protocol) greet(link);
+  refuse(link, format_mismatch(*link.hello, own_.name));
 }
 
-void LinkTable::met_newer_cluster(Link& link) {
-  const Error why{Code::unsupported,
-                  "the cluster is at feature level " + std::to_string(*link.hello->cluster_level) +
-                      ", which gpl " + own_.version + " does not support. Install gpl " +
-                      link.hello->version + " on this machine and start the worker again"};
-  leave(link);
-  if (const auto tell = std::exchange(told_.twin, nullptr)) tell(why);
+void LinkTable::note_incompatible(const wire::LinkHello& hello) {
+  const Moment now = mesh_.loop.now();
+  std::erase_if(incompatible_, [now](const auto& each) { return each.second.second <= now; });
+  incompatible_[hello.peer] = {hello,
+                               now + Duration{3 * mesh_.options.pace.longest_pause.count_ms}};
+  mesh_.note_once(format_mismatch(hello, own_.name));
 }
 
 /// By the clock that this machine has now.

@@ -4,8 +4,10 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "peer/cluster/links/address_book.h"
@@ -46,8 +48,8 @@ class LinkTable {
   void stop_dialling(PeerId peer);
   void set_port(std::uint16_t port) { own_.port = port; }
   /// See Mesh for these three.
+  std::vector<wire::LinkHello> incompatible_peers() const;
   void set_epoch(std::uint64_t epoch);
-  void set_feature_level(FeatureLevel level);
   void enforce_roster();
   void close();
 
@@ -73,8 +75,8 @@ class LinkTable {
   void met_itself(Link& link);
   void met_twin(Link& link);
   void met_other_epoch(Link& link);
-  void refuse_outdated(Link& link);
-  void met_newer_cluster(Link& link);
+  void met_other_protocol(Link& link);
+  void note_incompatible(const wire::LinkHello& hello);
   Instant began() const;
   void refuse(Link& link, const std::string& why);
   void refuse_foreign(Link& link);
@@ -94,6 +96,8 @@ class LinkTable {
   std::map<std::uint64_t, std::unique_ptr<Link>> links_;
   LinksByPeer linked_;                        ///< only set_stage changes it
   std::vector<std::unique_ptr<Link>> ended_;  ///< until the end of the turn: they may be in use
+  std::map<PeerId, std::pair<wire::LinkHello, Moment>> incompatible_;  ///< and when it expires
+  std::set<PeerDialer::Goal> probed_;  ///< a peer with another protocol was last found there
   std::uint64_t last_number_ = 0;
   std::uint64_t last_ping_ = 0;
 };

@@ -78,7 +78,6 @@ Mesh::Mesh(std::shared_ptr<State> state) : state_(std::move(state)) {}
 Mesh::~Mesh() { state_->close(); }
 
 void Mesh::set_epoch(std::uint64_t epoch) { state_->table.set_epoch(epoch); }
-void Mesh::set_feature_level(FeatureLevel level) { state_->table.set_feature_level(level); }
 
 bool Mesh::is_up(PeerId peer) const { return is_linked(peer) || state_->on_demand.can_open(peer); }
 bool Mesh::is_linked(PeerId peer) const { return state_->linked.contains(peer); }
@@ -149,6 +148,10 @@ bool Mesh::send(PeerId peer, const wire::LinkMessage& message) {
 const wire::LinkHello* Mesh::hello_of(PeerId peer) const {
   const MeshLink* const link = state_->find_up(peer);
   return link == nullptr ? nullptr : &*link->hello;
+}
+
+std::vector<wire::LinkHello> Mesh::incompatible_peers() const {
+  return state_->table.incompatible_peers();
 }
 
 std::optional<net::PeerAddress> Mesh::address_of(PeerId peer) const {

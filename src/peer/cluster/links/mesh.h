@@ -56,6 +56,9 @@ struct MeshOptions {
   auth::Call call(auth::Purpose purpose) const { return {key, auth::Role::peer, own, purpose}; }
 };
 
+/// Names the versions of a peer with another protocol and of this one, and the upgrade step.
+std::string format_mismatch(const wire::LinkHello& other, const std::string& own_name);
+
 /// The links of this peer with all others of its cluster, one with each: it listens, dials those
 /// whose addresses it knows (seeds, mDNS, what others tell, its own file) until it has a link, and
 /// keeps the links alive. Of two links with one peer, a direct one stays, and otherwise the one
@@ -79,8 +82,8 @@ class Mesh {
     /// dialled, for a linked peer that cannot dial this one and asked for it (Purpose::callback).
     std::function<void(net::SecureSocket)> client;
     /// This process must end: its state directory is a copy of one that another process uses, the
-    /// cluster has moved to a feature level that this release does not support, or the cluster no
-    /// longer admits this machine.
+    /// cluster no longer admits this machine, or the cluster that it looks for has another
+    /// protocol.
     std::function<void(const Error&)> twin;
     /// A peer is there that knows a later epoch: what this one's log has is not the cluster's.
     std::function<void(std::uint64_t epoch)> fenced;
@@ -130,6 +133,8 @@ class Mesh {
   /// Of a linked peer: what it said of itself, and where it is.
   const wire::LinkHello* hello_of(PeerId peer) const;
   std::optional<net::PeerAddress> address_of(PeerId peer) const;
+  /// The hellos of the peers that have responded lately, but have another protocol and so no link.
+  std::vector<wire::LinkHello> incompatible_peers() const;
   /// A connection of its own to a linked peer, on which this side asks: dialled for Purpose::relay,
   /// or, where that peer has dialled the link, made by it when asked to: Purpose::callback. Those
   /// to one peer are made in turn. Code::not_found, errors of SecureDialer.
@@ -158,8 +163,6 @@ class Mesh {
   void drop_stuck_links();
   /// The cluster was taken over: links are made anew, with those that know it.
   void set_epoch(std::uint64_t epoch);
-  /// Sets the cluster's feature level. Peers that do not support it get no link.
-  void set_feature_level(FeatureLevel level);
   const Roster& roster() const;
   /// Takes effect for new links. `enforce_roster` closes the existing ones that it excludes.
   void set_roster(Roster roster);

@@ -43,6 +43,7 @@ struct MeshLink {
   std::optional<wire::LinkHello> hello;
   Stage stage = Stage::greeting;
   bool greeted = false;  ///< the own hello is sent
+  bool is_probe = false;  ///< the own hello names no cluster, so the other side makes no link
   posix::Timer deadline;
   std::uint64_t asked = 0;  ///< asking: the number of the link
   std::uint64_t ping = 0;   ///< and of the question
@@ -52,21 +53,15 @@ struct MeshLink {
   bool is_port_closed = false;  ///< this peer cannot connect to `address`
 
   bool is_relayed() const { return relay != PeerId{}; }
-  /// Whether the other end knows relays and port tests.
-  bool supports_relays() const { return hello->level() >= wire::RelayStep::added_in; }
   const PeerId* wanted() const { return goal ? std::get_if<PeerId>(&*goal) : nullptr; }
   /// Where it is known, for people.
   std::string place() const { return net::to_text(address.port != 0 ? address : remote); }
   /// Whether it was given to the connection.
   bool send(const wire::LinkMessage& message) {
     if (!connection->open()) return false;
-    // A hello is sent whole: every release skips the fields that it does not know.
-    const FeatureLevel level = std::holds_alternative<wire::LinkHello>(message)
-                                   ? newest_feature_level
-                                   : (hello ? hello->level() : first_feature_level);
-    Result<std::string> bytes = wire::encode_request(message, level);
-    if (!bytes.ok() || bytes.value().size() > wire::frame_limit_bytes) return false;
-    connection->send(std::move(bytes).value());
+    std::string bytes = wire::encode(message);
+    if (bytes.size() > wire::frame_limit_bytes) return false;
+    connection->send(std::move(bytes));
     return true;
   }
 };

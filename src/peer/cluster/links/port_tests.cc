@@ -21,8 +21,8 @@ void PortTests::link_up(const MeshLink& link) {
     tests.reaches_this_peer = false;  // This keeps the nodes of a job from using the pair.
     return;
   }
-  const bool is_tested = link.supports_relays() && !link.is_ephemeral &&
-                         !mesh_.options.is_ephemeral && link.remote.host != link.local.host &&
+  const bool is_tested = !link.is_ephemeral && !mesh_.options.is_ephemeral &&
+                         link.remote.host != link.local.host &&
                          reach_of(link.remote.host) != AddressReach::loopback;
   if (!link.dialled || !is_tested) tests.reaches_this_peer = true;
   if (is_tested && link.address.port != 0)

@@ -45,9 +45,7 @@ std::vector<PeerId> RelayDialer::ask_relays(PeerId peer) {
        ++seen, ++next) {
     if (next == links_.end()) next = links_.begin();
     MeshLink& link = *next->second;
-    if (link.address.port == 0 || link.is_port_closed || link.is_ephemeral ||
-        !link.supports_relays())
-      continue;
+    if (link.address.port == 0 || link.is_port_closed || link.is_ephemeral) continue;
     link.send(wire::RelayStep{wire::RelayStep::Kind::ask, peer});
     last_asked_ = asked.emplace_back(next->first);
   }

@@ -13,7 +13,7 @@ namespace gpl::peer {
 
 MeshLink* RelayServer::direct_link(PeerId peer) const {
   MeshLink* const link = link_to(links_, peer);
-  return link != nullptr && !link->is_relayed() && link->supports_relays() ? link : nullptr;
+  return link != nullptr && !link->is_relayed() ? link : nullptr;
 }
 
 /// A peer that has just restarted is about to connect to the asker by itself.

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "gpl/core/upgrade.h"
 #include "gpl/core/worker_role.h"
 #include "gpl/posix/file_system.h"
 #include "gpl/store/wal.h"
@@ -328,11 +327,8 @@ void Consensus::link_changed(PeerId peer) {
 }
 
 void Consensus::propose_together(std::vector<Command> commands, Done done) {
-  Status usable = failure_ ? Status(*failure_) : success();
-  for (Command& command : commands)
-    if (usable.ok() && replica_) usable = fit_to_cluster(replica_->state(), command);
-  if (!usable.ok()) {
-    host_->at_end_of_turn([done = std::move(done), error = usable.error()] { done(error); });
+  if (failure_) {
+    host_->at_end_of_turn([done = std::move(done), error = *failure_] { done(error); });
     return;
   }
   proposals_.add(clock_.now(), std::move(commands), std::move(done));
@@ -340,9 +336,7 @@ void Consensus::propose_together(std::vector<Command> commands, Done done) {
 }
 
 void Consensus::propose_in_burst(Command submit, Done done) {
-  if (state() == nullptr || state()->feature_level() < command::RepeatSubmit::added_in ||
-      !fit_to_cluster(*state(), submit).ok())
-    return propose(std::move(submit), std::move(done));
+  if (state() == nullptr) return propose(std::move(submit), std::move(done));
   const bool is_first = last_of_burst() == nullptr;
   proposals_.add_to_burst(clock_.now(), std::move(submit), std::move(done));
   // The timer is then set until the burst is proposed.

@@ -92,8 +92,7 @@ class Consensus {
   /// Here or through the leader, also when that changes meanwhile: the command may be proposed more
   /// than once, and must be one that may be. `done` is called from the loop, never from within:
   /// with what it did once it is durable and applied here, or Code::busy (no leader for a minute,
-  /// or this peer's log was closed), Code::io (the disk), Code::too_large, Code::unsupported
-  /// (the cluster's feature level is too low). Hints above that level are left out.
+  /// or this peer's log was closed), Code::io (the disk), Code::too_large.
   void propose(Command command, Done done) {
     propose_together({std::move(command)}, std::move(done));
   }

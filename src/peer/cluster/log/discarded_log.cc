@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "gpl/core/bursts.h"
+#include "gpl/migrate/replay_rules.h"
 #include "gpl/store/disk.h"
 #include "gpl/store/wal_recovery.h"
 #include "gpl/wire/codec.h"
@@ -23,7 +24,7 @@ Result<ClusterState> replay_closed_log(const std::string& path) {
   if (!store::has_segments(names.value())) return store::damage("it has no segment files");
   const Result<store::Recovered> log = store::recover(*disk.value(), names.value(), {});
   if (!log.ok()) return log.error();
-  ClusterState state;
+  ClusterState state(migrate::rules_of_level);
   if (!log.value().snapshot_name.empty()) {
     auto loaded = Snapshots::load(*disk.value(), log.value().snapshot_name);
     if (!loaded.ok()) return loaded.error();

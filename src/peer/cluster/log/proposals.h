@@ -41,7 +41,7 @@ class Proposals {
   /// Commands of one entry; told is what the first of them did.
   void add(Moment now, std::vector<Command> commands, Done done);
   /// Adds a Submit that waits briefly, in order to share its entry with further ones. Only reports
-  /// and copy records overtake it. Requires the feature level of RepeatSubmit.
+  /// and copy records overtake it.
   void add_to_burst(Moment now, Command submit, Done done);
   void leader_is(Moment now, PeerId leader);
   /// What was asked there may not have arrived.

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "gpl/core/bursts.h"
-#include "gpl/core/upgrade.h"
+#include "gpl/migrate/replay_rules.h"
 #include "gpl/store/snapshot_file.h"
 #include "gpl/wire/codec.h"
 
@@ -43,7 +43,7 @@ Result<std::unique_ptr<Replica>> Replica::open(const ReplicaOptions& options, Ar
   auto opened = store::Wal::open(around.disk, bootstrap, options.wal);
   if (!opened.ok()) return std::move(opened).error();
   auto& [wal, restored, snapshot_name, notes] = opened.value();
-  ClusterState state;
+  ClusterState state(migrate::rules_of_level);
   JobHistory::Index history;
   if (!snapshot_name.empty()) {
     auto loaded = Snapshots::load(around.disk, snapshot_name);
@@ -120,8 +120,7 @@ Result<Replica::Proposed> Replica::propose(const std::vector<Command>& commands)
           Code::busy,
           "the cluster is overloaded: " + std::to_string(unapplied_.size()) +
               " changes are waiting to be written by a majority of the voters. Try again later"};
-    for (const Command& command : commands)
-      if (Status readable = check_level(command); !readable.ok()) return readable.error();
+    if (Status cut = propose_cut(now, commands); !cut.ok()) return cut.error();
     std::string data = wire::encode(commands);
     const std::uint64_t bytes = data.size();
     auto index = node_.propose(now, std::move(data));
@@ -132,25 +131,16 @@ Result<Replica::Proposed> Replica::propose(const std::vector<Command>& commands)
   });
 }
 
-/// An entry that a member cannot apply stops that member, so it must never enter the log.
-Status Replica::check_level(const Command& command) const {
-  FeatureLevel needed = feature_level_of(command);
-  FeatureLevel allowed = state_.feature_level();
-  if (const auto* raise = std::get_if<command::SetFeatureLevel>(&command)) {
-    needed = raise->level;
-    const raft::Configuration& members = node_.configuration();
-    const auto has_reported = [&](raft::NodeId id) {
-      return state_.find_peer(PeerId{id.value}) != nullptr;
-    };
-    if (std::ranges::all_of(members.voters, has_reported) &&
-        std::ranges::all_of(members.learners, has_reported))
-      allowed = std::max(allowed, supported_level(state_));
-  }
-  if (needed <= allowed) return success();
-  // A leader that was just elected may not have applied the latest level yet.
-  return Error{node_.leads() ? Code::unsupported : Code::busy,
-               "'" + std::string(name_of(command)) +
-                   "' needs a feature level that not every member of the cluster supports"};
+/// New commands must not be applied under the rules of an earlier release, so the cut precedes
+/// them in the log. A second cut, by a leader that has not yet applied the first, changes nothing.
+Status Replica::propose_cut(Moment now, const std::vector<Command>& next) {
+  if (state_.is_past_cut() || cut_term_ == node_.term() || next.empty()) return success();
+  const Instant at = std::visit([](const auto& command) { return command.at; }, next.front());
+  const std::vector<Command> cut = {command::SetFeatureLevel{current_level, at}};
+  if (auto index = node_.propose(now, wire::encode(cut)); !index.ok())
+    return std::move(index).error();
+  cut_term_ = node_.term();
+  return success();
 }
 
 Result<raft::Index> Replica::add_learner(raft::NodeId id) {

@@ -85,8 +85,7 @@ class Replica {
   void receive(raft::Message message);
   /// One log entry. Committed once `applied` tells of an entry of this index and term; another term
   /// at this index: it is lost. Errors as `raft::Node::propose`; Code::busy also when too much that
-  /// was proposed waits to be applied. Code::unsupported for a command above the cluster's feature
-  /// level, and for a level that some member has not reported support for.
+  /// was proposed waits to be applied.
   struct Proposed {
     raft::Index index = 0;
     raft::Term term = 0;
@@ -125,7 +124,7 @@ class Replica {
   void feed(F&& event);
   template <class Answer, class F>
   Answer ask(F&& event);
-  Status check_level(const Command& command) const;
+  Status propose_cut(Moment now, const std::vector<Command>& next);
   void perform();
   void perform(raft::Output output);
   void apply(raft::Entry& entry);
@@ -143,6 +142,7 @@ class Replica {
   Told told_;
   store::Wal wal_;
   ClusterState state_;
+  std::optional<raft::Term> cut_term_;  ///< in which this leader has proposed the cut
   raft::Index applied_ = 0;  ///< the last entry that the state stands for
   raft::Term applied_term_ = 0;
   raft::Node node_;

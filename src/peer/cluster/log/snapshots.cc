@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "gpl/migrate/replay_rules.h"
 #include "gpl/store/snapshot_file.h"
 #include "gpl/store/wal.h"
 #include "gpl/wire/codec.h"
@@ -122,18 +123,17 @@ Result<Snapshots::Loaded> Snapshots::load(store::Disk& disk, std::string_view na
       return Error{part.error().code, std::string(name) + ": " + part.error().message};
     // The counters come first. Later parts of a newer snapshot would look like damage.
     if (const auto* counters = std::get_if<StateCounters>(&part.value());
-        counters != nullptr && counters->feature_level > newest_feature_level)
-      return Error{Code::unsupported,
-                   std::string(name) + ": its feature level is " +
-                       std::to_string(counters->feature_level) +
-                       ", which this gpl does not support. Start a newer version on this machine"};
+        counters != nullptr && counters->feature_level > current_level)
+      return Error{
+          Code::unsupported,
+          std::string(name) + ": a newer gpl wrote it. Start that version on this machine"};
     history.note(part.value(), bytes.size());
     if (!std::holds_alternative<DescriptionsPart>(part.value()))
       parts.push_back(std::move(part).value());
     return success();
   });
   if (!mark.ok()) return std::move(mark).error();
-  auto state = ClusterState::restore(std::move(parts));
+  auto state = ClusterState::restore(std::move(parts), migrate::rules_of_level);
   if (!state.ok())
     return Error{state.error().code, std::string(name) + ": " + state.error().message};
   history.mark = mark.value();

@@ -59,8 +59,7 @@ bool is_held_by_others(const ForeignHolds& held, const std::string& device,
 CardDemand find_card_demand(const ClusterState& state, PeerId peer, Instant now) {
   CardDemand demand;
   const PeerRecord* record = state.find_peer(peer);
-  // The keeper of an earlier release would wait for its own cluster's claim.
-  if (record == nullptr || *record->offer.retiring_keeper) return demand;
+  if (record == nullptr) return demand;
   for (const AttemptId id : state.placed_on(peer))
     for (const PlacedTasks& placed = *state.find_placed(id);
          const DeviceClaim& claim : placed.allocation.devices) {

@@ -12,8 +12,7 @@ IdleLimits::IdleLimits(const Dependencies& deps, std::optional<Duration> worker_
 GpuIdleWatch::Loads IdleLimits::loads(const ClusterState& state) const {
   GpuIdleWatch::Loads known;
   const PeerRecord* self = state.find_peer(deps_.local.identity.peer);
-  // A job that cannot be warned is not stopped.
-  if (self == nullptr || deps_.keeper.level() < wire::to_keeper::Warn::added_in) return known;
+  if (self == nullptr) return known;
   for (const Accelerator& card : self->offer.accelerators)
     if (const auto percent = deps_.gpus.reading_of(card.id).utilization_percent)
       known[card.id] = *percent;

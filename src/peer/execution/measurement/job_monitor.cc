@@ -162,11 +162,11 @@ void JobMonitor::finish_round() {
     if (!stays || job.next_save_at <= deps_.local.loop.now()) save(id, job);
     at = stays ? std::next(at) : jobs_.erase(at);
   }
-  if (state != nullptr) report_gpu_time(*state);
+  if (state != nullptr) report_gpu_time();
 }
 
 /// A report that fails is not repeated. Its time then counts as unmeasured.
-void JobMonitor::report_gpu_time(const ClusterState& state) {
+void JobMonitor::report_gpu_time() {
   constexpr Duration interval = seconds(60);
   const Moment now = deps_.local.loop.now();
   const auto is_here = [&](const auto& each) { return jobs_.contains(each.first); };
@@ -175,8 +175,7 @@ void JobMonitor::report_gpu_time(const ClusterState& state) {
   next_report_at_ = now + interval;
   const Command report = command::AddGpuTime{deps_.local.identity.peer,
                                              std::exchange(unreported_, {}), posix::wall_clock()};
-  if (state.feature_level() >= command::AddGpuTime::added_in)
-    deps_.cluster.replicated().propose(report, [](const Result<Applied>&) {});
+  deps_.cluster.replicated().propose(report, [](const Result<Applied>&) {});
 }
 
 std::map<JobId, JobMeter::HeldGpus> JobMonitor::held_gpus(const ClusterState& state) const {

@@ -44,7 +44,7 @@ class JobMonitor {
   struct Attempt {
     JobId job;
     Instant started_at;
-    std::shared_ptr<TreeProbe> tree;  ///< null under a keeper of gpl 0.1.0
+    std::shared_ptr<TreeProbe> tree;  ///< null if its first process has exited
     std::optional<TimedUsage> last = {};
     std::uint64_t peak_mapped_file_bytes = 0;
   };
@@ -60,7 +60,7 @@ class JobMonitor {
   void start_round();
   void await_round(int polls_left);
   void finish_round();
-  void report_gpu_time(const ClusterState& state);
+  void report_gpu_time();
   /// Has an entry for every job that is assigned to this machine.
   std::map<JobId, JobMeter::HeldGpus> held_gpus(const ClusterState& state) const;
   void save(JobId id, Job& job);

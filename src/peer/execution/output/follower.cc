@@ -300,7 +300,7 @@ std::string Follower::missing_output() const {
   if (job == nullptr || *request_.ran_on != PeerId{}) return "";
   const LocalAttempt* last = sources_.attempts.find(last_opened_);
   const bool is_truncated = last != nullptr && last->missing == Missing::gone;
-  if (job->feature_level() >= StoredPart::added_in) {
+  if (!job->rules->has_no_rows) {
     const std::vector<StoredTasks> rows = state->stored(job->id);
     if (rows.empty() || rows.front().placing == last_whole_.placing()) return "";
     // A lost attempt was never reported. An attached client learns of that from the outcome.

@@ -56,7 +56,7 @@ void OwnRecords::tell_keeper(bool erases) {
   wire::to_keeper::DropRecords request{{}, erases};
   // A keeper that is still listing may send these records again, to replace the stored ones.
   if (attempts_.complete()) request.attempts = std::exchange(stored_, {});
-  if (keeper_.level() >= wire::to_keeper::DropRecords::added_in) keeper_.send(std::move(request));
+  keeper_.send(std::move(request));
 }
 
 }  // namespace gpl::peer

@@ -98,9 +98,7 @@ void AttemptFiles::stage(const Fence& attempt, const Bringing& bringing, bool is
     files.ok() ? report(attempt, files.value()) : fail_to_bring(attempt, here, files.error());
   };
   std::optional<ContentId> base;
-  if (deps_.keeper.level() >= decltype(wire::to_keeper::Staged::has_upper)::added_in &&
-      !bringing.directory.empty())
-    base = bringing.shared != bringing.tree ? bringing.shared : "";
+  if (!bringing.directory.empty()) base = bringing.shared != bringing.tree ? bringing.shared : "";
   deps_.staging.prepare(attempt, bringing.tree, then(bringing_, attempt, staged), overlay,
                         bringing.checkpoint, is_short ? std::nullopt : deps_.data.usage(),
                         bringing.directory, std::move(base));

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "gpl/core/text.h"
-#include "gpl/core/upgrade.h"
 #include "gpl/probe/container_runtimes.h"
 #include "gpl/wire/codec.h"
 #include "gpl/wire/gang_message.h"
@@ -69,16 +68,6 @@ bool AttemptStarts::prepare_podman() {
 
 AttemptStarts::Readiness AttemptStarts::prepare(const PreparedAttempts& starting,
                                                 std::vector<wire::Secret> secrets) {
-  // The scheduler avoids an older keeper, but it may have placed the job before it knew of one.
-  const FeatureLevel keeper_level = deps_.keeper.level();
-  if (required_level(starting.order.description) > keeper_level ||
-      (!starting.order.slot.is_default() && decltype(starting.order.slot)::added_in > keeper_level))
-    return Later{};
-  if (deps_.isolates_jobs && !deps_.keeper.can_isolate())
-    return FailedToStart{
-        EBUSY, 125,
-        "the keeper on " + deps_.local.identity.name +
-            " cannot isolate jobs. It is replaced when its running jobs have ended"};
   const std::optional<PeerOffer>& machine = deps_.lender.probed();
   if (const Requirement& asked = starting.order.description.requirement; *asked.image) {
     if (!machine) return Later{true};
@@ -103,10 +92,7 @@ AttemptStarts::Readiness AttemptStarts::prepare(const PreparedAttempts& starting
       return FailedToStart{EBUSY, 125, "no direct connection to " + gang->peers.front()};
     const std::optional<wire::GangPlan> plan = gang_plan_of(deps_, gang_keys_, order);
     if (!plan) return Later{true};
-    // The keeper's own binary reads the plan.
-    const Result<std::string> encoded = wire::encode_request(*plan, keeper_level);
-    if (!encoded.ok()) return Later{};
-    secrets.push_back({wire::gang_plan_variable, hex_of_bytes(encoded.value())});
+    secrets.push_back({wire::gang_plan_variable, hex_of_bytes(wire::encode(*plan))});
   }
   const auto addresses =
       deps_.service_addresses.variables_for(starting.order.description, starting.isolation);
@@ -135,11 +121,6 @@ void AttemptStarts::start(PreparedAttempts starting, const Ready& ready) {
   wire::to_keeper::Start start{std::move(starting.order), ready.secrets, followed,
                                starting.remark.value_or("") + starting.input_remark,
                                starting.submitter};
-  const ClusterState* state = deps_.replicated.known_state();
-  start.may_journal_output =
-      state != nullptr && state->feature_level() >= decltype(start.may_journal_output)::added_in;
-  start.may_record_output =
-      state != nullptr && state->feature_level() >= decltype(start.may_record_output)::added_in;
   start.limits = deps_.limits;
   start.limits->memory_bytes = start.order.allocation.memory_bytes;
   if (starting.isolation) *start.isolation = std::move(*starting.isolation);

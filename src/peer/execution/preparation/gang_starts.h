@@ -10,7 +10,7 @@ namespace gpl::peer {
 
 /// Extends the default start timeout of this peer's gang nodes while another node is receiving
 /// the gang's files. A node restarts its timeout on SIGURG. That signal reaches isolated jobs and
-/// containers, and the nodes of older releases ignore it. Used on the loop's thread.
+/// containers. Used on the loop's thread.
 class GangStarts {
  public:
   GangStarts(const LocalPeer& local, Cluster& cluster, KeeperLink& keeper);

@@ -10,8 +10,6 @@
 namespace gpl::peer {
 namespace {
 
-/// Below this level, the inputs from other jobs are downloads, which cannot yield.
-constexpr FeatureLevel prefetch_level = 5;
 constexpr Duration prefetch_delay = milliseconds(200);
 /// Bridges the moment between two jobs, in which no GPU is busy and so no job is expected.
 constexpr Duration prefetch_grace = seconds(3);
@@ -43,8 +41,7 @@ void Prefetcher::reconcile() {
   const ClusterState* state = deps_.replicated.known_state();
   const PeerId self = deps_.local.identity.peer;
   const Moment now = deps_.local.loop.now();
-  if (state == nullptr || state->feature_level() < prefetch_level || now < resumes_at_)
-    return entries_.clear();
+  if (state == nullptr || now < resumes_at_) return entries_.clear();
   // The running jobs get the space back before they fill the disk.
   if (DataSets& data = deps_.storage.data();
       data.has_prefetched() && !DiskSpace::of(deps_.local.state_folder).has_room_for_copy(0)) {

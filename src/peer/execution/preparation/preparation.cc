@@ -36,8 +36,7 @@ std::string unused_gpu_warning(const Lender& lender, const AttemptOrder& order) 
 bool may_decline(const ClusterState& state, const JobRecord& record, const Allocation& allocation,
                  PeerId self) {
   const JobDescription& job = *record.description;
-  return record.feature_level() >= decltype(AttemptOrder::may_decline)::added_in &&
-         !*allocation.is_last_resort && job.requirement.on.empty() && !*job.requirement.image &&
+  return !*allocation.is_last_resort && job.requirement.on.empty() && !*job.requirement.image &&
          !job.spec.calls && !*job.spec.batch && !*job.spec.is_session &&
          !(record.gang && refuses_permanently(record.refused_by, self)) && !is_build(job) &&
          !is_notification(job) && job.spec.command.front().find('{') == std::string::npos &&
@@ -59,8 +58,6 @@ Preparation::Preparation(Dependencies deps) : deps_(std::move(deps)) {
 void Preparation::begin(TasksOrder order) {
   const Fence first = order.first.fence;
   std::vector<Fence> attempts = order.attempts();
-  // The keeper has no use for it, and an older one would refuse the job.
-  order.first.description.notify->clear();
   const auto [entry, is_new] =
       starting_.try_emplace(first, Starting{{std::move(order.first), std::move(attempts)}});
   if (!is_new) return;

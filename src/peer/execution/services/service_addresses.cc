@@ -121,7 +121,7 @@ void ServiceAddresses::warn_of_dropped_data(Forward& forward) {
       "the program wait for a response, or for the server to close";
   if (forward.warned.empty()) local_.note(text);
   const ClusterState* state = cluster_.replicated().known_state();
-  if (state == nullptr || keeper_.level() < wire::to_keeper::Warn::added_in) return;
+  if (state == nullptr) return;
   const std::set<Fence> before = std::exchange(forward.warned, {});
   for (const AttemptId id : state->placed_on(local_.identity.peer)) {
     const PlacedTasks& placed = *state->find_placed(id);

@@ -170,9 +170,6 @@ Result<JobListing> JobListing::fetch(std::vector<JobReference> references, wire:
                    "job " + reference.text + " is a local run, which no cluster knows"};
   Result<std::unique_ptr<client::Session>> session = connect_to_cluster();
   if (!session.ok()) return session.error();
-  if (session.value()->level() < wire::AskQueue::added_in)
-    return Error{Code::unsupported, "this command needs gpl 0.3.0, but the peer runs gpl " +
-                                        session.value()->peer_version()};
   std::set<JobId> ids;
   for (const JobReference& reference : references) {
     ids.insert(reference.job);

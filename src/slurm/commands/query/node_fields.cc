@@ -8,7 +8,7 @@
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/slurm/syntax/host_list.h"
-#include "gpl/wire/status_fields.h"
+#include "gpl/wire/client_message.h"
 #include "slurm/commands/query/invocation.h"
 #include "slurm/commands/query/job_fields.h"
 
@@ -22,7 +22,7 @@ using std::to_string;
 const PeerView& view(Row row) { return row.nodes.front()->view; }
 
 bool is_down(const wire::PeerSummary& node) {
-  const wire::PeerState state = wire::state_of(node);
+  const wire::PeerState state = node.state;
   return state == wire::PeerState::unreachable || state == wire::PeerState::given_up;
 }
 

@@ -104,10 +104,6 @@ Status check_total_against_quota(client::Session& session, const JobDescription&
 /// Implements --test-only. It uses no job number, and does not predict when a waiting job starts.
 int report_expected_start(std::string_view program, client::Session& session,
                           const JobDescription& job) {
-  const Result<wire::ClusterStatus> cluster = client::settled_cluster(session);
-  if (!cluster.ok()) return fail(program, cluster.error().message);
-  if (*cluster.value().feature_level < decltype(BatchScript::is_in_place)::added_in)
-    return fail(program, "this command needs gpl 0.3.0 or later on all peers. See 'gpl peers'");
   const auto response = session.ask_for<wire::Explained>(
       wire::AskExplanation{std::nullopt, job.requirement, job.spec.time_limit});
   if (!response.ok()) return fail(program, response.error().message);

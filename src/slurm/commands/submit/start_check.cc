@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "gpl/posix/clock.h"
-#include "gpl/wire/status_fields.h"
+#include "gpl/wire/client_message.h"
 #include "slurm/commands/query/invocation.h"
 
 namespace gpl::slurm_commands {
@@ -55,7 +55,7 @@ Result<bool> check_job_start(client::Session& session, JobId id, const JobDescri
   bool has_expired = false;
   const posix::Timer timeout = session.loop().after(seconds(3), [&] { has_expired = true; });
   Instant changed_at = posix::awake_clock();
-  JobState previous = JobState::unknown;
+  std::optional<JobState> previous;
   for (std::int64_t pause_ms = 0; !has_expired; ++pause_ms) {
     const auto summary = poll_job_summary(session, id, milliseconds(pause_ms), has_expired);
     if (!summary) break;
@@ -65,8 +65,8 @@ Result<bool> check_job_start(client::Session& session, JobId id, const JobDescri
       return Error{Code::io, failure->message};
     }
     if (summary->failed > 0) return check_failed_tasks(session, id);
-    const JobStatus status = wire::status_of(*summary);
-    const bool is_first_poll = previous == JobState::unknown;
+    const JobStatus status = summary->status;
+    const bool is_first_poll = !previous;
     if (std::exchange(previous, status.state) != status.state ||
         status.reason == JobReason::retry_delay)
       changed_at = posix::awake_clock();
