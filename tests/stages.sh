@@ -55,8 +55,9 @@ stage e2e-asan sanitize 'The end-to-end tests with ASan and UBSan, except those 
 stage storm-asan sanitize 'The storm with ASan and UBSan, and with clock faults. Needs root' \
   builds=asan-gpl watches="$(layers peer net attempt) tests/storm/*" -- suite storm "$sanitized"
 
-stage upgrade compat 'Upgrades from each release, which it builds from the git history' \
-  watches="$formats $(layers attempt/keeper python) tests/upgrade/*" -- suite upgrade
+stage upgrade compat 'The recorded states, and live upgrades from 0.4.0, which it builds once. Needs root' \
+  packages='e2e openssh-server' watches="$formats $(layers attempt/keeper startup) share/debian/* tests/upgrade/*" -- \
+  suite upgrade
 stage matrix compat 'The effect of each option on each kind of job that permits it. Needs root' \
   packages='e2e openssh-server' watches="$(layers core/job jobspec) include/gpl/core/job* tests/e2e/*matrix*" -- \
   pytest_file matrix_campaigns.py

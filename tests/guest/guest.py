@@ -36,7 +36,6 @@ REMOVE_GPL = rf"""
         /root/.config /root/.local
     systemctl reset-failed
 """
-CAPABILITIES = "+chown,+dac_override,+fowner,+kill,+setgid,+setuid,+sys_admin,+sys_chroot,+sys_ptrace"
 
 
 class Guest(Machine):
@@ -106,8 +105,12 @@ class Guest(Machine):
             mount --bind {base}/machine-id /etc/machine-id; mount -t tmpfs none /run/lock
             {prepare}
             echo $$ >{base}/pid
-            exec setpriv --reuid=gpl --regid=gpl --init-groups --inh-caps={CAPABILITIES} \
-                --ambient-caps={CAPABILITIES} --reset-env gpl worker --join=127.0.0.1:7457 --listen 127.0.0.1:{port}"""
+            rm -f {base}/helper.sock
+            systemd-socket-activate --seqpacket --accept --inetd -l {base}/helper.sock sh -c 'exec gpl __helper >&2' &
+            until [ -S {base}/helper.sock ]; do sleep 0.1; done
+            chown gpl {base}/helper.sock; mount --bind {base}/helper.sock /run/gpl-helper.sock
+            exec setpriv --reuid=gpl --regid=gpl --init-groups \
+                --reset-env gpl worker --join=127.0.0.1:7457 --listen 127.0.0.1:{port}"""
         self.run(f"""set -e
             install -d -m 755 {base}; install -d -o gpl -g gpl -m 700 {base}/state
             install -d -o gpl -g gpl -m 750 {base}/run

@@ -8,7 +8,7 @@ import tempfile
 from image import CACHE, output
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-RELEASE_COMMIT, RELEASE_VERSION = "cdfc4db0", "0.2.0"
+RELEASE_COMMIT, RELEASE_VERSION = "6d672863", "0.4.0"
 
 
 def package_binary(binary: pathlib.Path, share: pathlib.Path, version: str, deb: pathlib.Path) -> pathlib.Path:
@@ -49,8 +49,7 @@ def current_package(directory: pathlib.Path) -> pathlib.Path:
 
 def released_binary() -> pathlib.Path:
     """The last release's binary, which tests/upgrade/run builds. It may not exist."""
-    return pathlib.Path(os.environ.get(f"GPL_BINARY_{RELEASE_COMMIT.upper()}")
-                        or CACHE / "releases" / RELEASE_COMMIT / "gpl")
+    return CACHE / "releases" / RELEASE_COMMIT / "gpl"
 
 
 def released_package(directory: pathlib.Path) -> pathlib.Path:

@@ -3,7 +3,7 @@ from machine import poll
 
 BACK_UP = """set -e
     systemctl stop gpl-worker
-    flock -w 10 /var/lib/gpl/*/keeper.lock true
+    for lock in /var/lib/gpl/*/keeper*.lock; do flock -w 10 $lock true; done
     tar -C / --acls --xattrs --xattrs-include='*' -czf /srv/gpl.tar.gz etc/gpl var/lib/gpl || [ $? = 1 ]
     systemctl start gpl-worker"""
 # The old files stay, so that no restored file gets the inode number of its original.

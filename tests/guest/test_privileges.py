@@ -1,4 +1,4 @@
-"""Privilege separation and upgrades from 0.2.0, under systemd."""
+"""Privilege separation and upgrades, under systemd."""
 import pathlib
 import subprocess
 
@@ -49,22 +49,19 @@ def test_the_package_upgrades_a_running_release_without_losing_a_job(booted, rel
     number = start_gated(booted)
     booted.install(deb)
     booted.await_worker()
-    finish_gated(booted, number)
-    poll(lambda: capabilities(booted) == {0}, "the end of the old keeper")
     assert booted.out("cd $(mktemp -d); gpl run -- id -un", "alice").startswith("gpl-")
+    finish_gated(booted, number)
+    poll(lambda: booted.out("pgrep -cx gpl-keeper").strip() == "1", "the end of the old keeper")
 
 
-def test_the_unit_file_of_the_release_keeps_working(guest):
+def test_a_copy_of_a_unit_with_capabilities_fails_with_the_step_that_fixes_it(guest):
     unit = subprocess.check_output(["git", "show", "cdfc4db0:share/systemd/system/gpl-worker.service.in"], cwd=ROOT)
     guest.put("/etc/systemd/system/gpl-worker.service", unit.replace(b"@GPL_PROGRAM@", b"/usr/bin/gpl"))
     try:
         guest.run("systemctl stop gpl-worker gpl-helper.socket; systemctl daemon-reload; systemctl start gpl-worker")
-        guest.await_worker()
-        number = start_gated(guest)
-        assert capabilities(guest) == {0}
-        for action in ("reload", "restart"):
-            guest.run(f"systemctl {action} gpl-worker")
-            poll(lambda: "separate account" in guest.run("gpl doctor", check=False).stdout, "the helper")
-        finish_gated(guest, number)
+        poll(lambda: guest.succeeds("systemctl is-failed gpl-worker"), "the refusal")
+        assert "systemctl revert gpl-worker" in guest.out("journalctl -u gpl-worker")
     finally:
-        guest.run("rm /etc/systemd/system/gpl-worker.service; systemctl daemon-reload; pkill -x gpl-listener || true")
+        guest.run("systemctl revert gpl-worker; systemctl restart gpl-worker")
+    guest.await_worker()
+    finish_gated(guest, start_gated(guest))
