@@ -46,6 +46,7 @@ nav:
   - Clusters:
       - docs/installing.md
       - docs/operating.md
+      - docs/upgrading.md
       - docs/pools.md
       - docs/failures.md
       - docs/security.md
