@@ -19,7 +19,7 @@ SIGINT (Ctrl-C), SIGTERM, SIGQUIT, SIGHUP and a closed output pipe end *gpl atta
 leave the job running. Its output files remain available to *gpl get*. SIGUSR1 and SIGUSR2
 are forwarded to the job.
 
-The standard input of a job with *--stdin* stays connected to the *gpl run* that started
+The standard input of a job stays connected to the *gpl run* that started
 it. A job with *--tty* receives all keys, including Ctrl-C; use Ctrl-\\ to detach.
 
 For a Python function, standard output shows each call's traceback, up to 64 KiB, or a line
@@ -43,6 +43,9 @@ _JOB_ is a job number, a job name or *last*. See JOBS in *gpl*(1).
 
 *--quiet*
 	Suppress gpl's own messages, except errors.
+
+*--local*
+	Use the private queue of this machine, not a cluster.
 
 *--peers* _HOST_[:_PORT_],...
 	Connect through these peers. See *--peers* in *gpl-run*(1).

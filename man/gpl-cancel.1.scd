@@ -39,6 +39,9 @@ cannot be combined with *--wait*. See *gpl-serve*(1).
 *--quiet*
 	Print only errors.
 
+*--local*
+	Use the private queue of this machine, not a cluster.
+
 *--peers* _HOST_[:_PORT_],...
 	Connect through these peers. See *--peers* in *gpl-run*(1).
 

@@ -13,7 +13,7 @@ gpl-compare - compare the settings and metrics of jobs
 # DESCRIPTION
 
 *gpl compare* prints a row for each run, with the columns in which the runs differ. A run
-is a job, a task of an array or grid, a replica of a service, or a local run such as *L3*.
+is a job, a task of an array or grid, or a replica of a service. *L3* is job 3 of the private queue.
 Node 0 represents a distributed job, unless _JOB_._N_ selects another node. See JOBS in
 *gpl*(1).
 
@@ -60,6 +60,9 @@ and plots the metrics.
 *--everyone*
 	Make *last* and *all* include other users' jobs.
 
+*--local*
+	Use the private queue of this machine, not a cluster.
+
 *--peers* _HOST_[:_PORT_],...
 	Connect through these peers. See *--peers* in *gpl-run*(1).
 
@@ -86,10 +89,11 @@ _metrics_ follow, including those that do not differ. The _details_ come last:
 *data.*_NAME_, *env.*_NAME_, *name*, *directory*
 	The hash or origin of each data set, the variables except secrets, the job's name,
 	and the directory from which it was submitted.
+	Inherited variables count only among your own jobs, and not if they describe your session.
 	A value that *gpl-status*(1) hides is shown as "(hidden _N_)". Equal values have the same _N_.
 
 *gpu*, *driver*, *worker_environment*, *worker_frameworks*
-	The machine of the latest attempt, as it was then. Local runs lack these columns.
+	The machine of the latest attempt, as it was then.
 
 *outcome*
 	Omitted if several runs have all succeeded.
@@ -210,7 +214,6 @@ The object has *schema* (1), *total* (the number of runs before *--limit*), *pro
   most 20 million events.
 - A CSV file must not change its header. gpl scans all of it for that.
 - Jobs with *--no-stage* have no metrics, because gpl does not store their files.
-- A local run is known only while it has files that *--out* has not delivered.
 - Every peer that holds a metrics file has 12 seconds to respond.
 
 # EXAMPLES

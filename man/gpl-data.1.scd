@@ -95,9 +95,6 @@ file system without access times, only writing counts as use.
 Nothing of an owner is evicted while that owner has a job or a warm Python interpreter on the
 machine, except environments that none of them uses. The caches can therefore exceed their limit.
 
-Local runs have their own directory, _caches/local_ in the state directory. They apply the
-hourly limits when they end. You can delete that directory while no job runs.
-
 # OPTIONS
 
 *--on* _PEER_

@@ -143,8 +143,8 @@ accelerate 1.13
 JAX 0.10
 	Collectives on two nodes. Not run: GPU plugins, and Open MPI 5 as its launcher.
 
-Open MPI 4, MPICH 4
-	Jobs on several nodes. Not run: Open MPI 5 and Intel MPI.
+Open MPI 4, MPICH 4, Intel MPI 2021
+	Jobs on several nodes. Not run: Open MPI 5. Intel MPI has only placed its ranks.
 
 uv 0.12, pixi 0.69, micromamba
 	Transferred environments. Not run: environments that conda itself created.

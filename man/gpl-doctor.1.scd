@@ -41,7 +41,7 @@ warns if the driver needs more than 5 seconds, which is common without
 
 For a day after a restore from a backup, it warns that revocations must be repeated.
 
-It also warns if the peer, the keeper, a local run or one of their helper processes
+It also warns if the peer, the keeper or one of their helper processes
 crashed in the last 30 days, and shows the latest report.
 To clear the warning, delete _last-crash_ in the state directory.
 

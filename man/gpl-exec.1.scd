@@ -38,6 +38,9 @@ Options must come before _JOB_.
 *--everyone*
 	Make *last* include other users' jobs.
 
+*--local*
+	Use the private queue of this machine, not a cluster.
+
 *--peers* _HOST_[:_PORT_],...
 	Connect through these peers. See *--peers* in *gpl-run*(1).
 

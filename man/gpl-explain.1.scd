@@ -68,6 +68,9 @@ large array or in a large cluster.
 	*estimated_start_ms* is in milliseconds since the epoch, or null. *blocking_job* is the
 	holder of the reservation or the submitting job, or null.
 
+*--local*
+	Use the private queue of this machine, not a cluster.
+
 *--peers* _HOST_[:_PORT_],...
 	Connect through these peers. See *--peers* in *gpl-run*(1).
 

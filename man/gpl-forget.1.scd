@@ -32,7 +32,7 @@ _JOB_ has the same forms as in *gpl-get*(1). *all* skips jobs that have not ende
 	Make *last* and *all* include other users' jobs.
 
 *--local*
-	Select local runs instead of cluster jobs. See *gpl-history*(1).
+	Use the private queue of this machine, not a cluster.
 
 *--quiet*
 	Print only errors.

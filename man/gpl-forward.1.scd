@@ -48,6 +48,9 @@ To start a job and forward to it with one command, see *--forward* in *gpl-run*(
 *--quiet*
 	Print only errors, and the warning about an _ADDR_ that other machines can reach.
 
+*--local*
+	Use the private queue of this machine, not a cluster.
+
 *--peers* _HOST_[:_PORT_],...
 	Connect through these peers. See *--peers* in *gpl-run*(1).
 

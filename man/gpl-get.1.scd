@@ -32,9 +32,8 @@ changes during the transfer. If the job's machine is gone, it downloads the late
 checkpoint; see *gpl-run*(1).
 
 _JOB_ is a job number, a list such as *1-3,8*, a job name, *last* or *all*. See JOBS in
-*gpl*(1). _JOB_ can also be a local run such as *L3*; see *gpl-history*(1). Without a
-cluster or with *--local*, every _JOB_ refers to a local run, and *last* is the newest one
-that has files, with a warning if there was a later one. _JOB_._TASK_ selects one task of an array.
+*gpl*(1). *L3* is job 3 of the private queue, and can be combined with jobs of a cluster.
+_JOB_._TASK_ selects one task of an array.
 
 The first argument that is not a _JOB_ starts the patterns, so write *./12* for a file
 named 12. _PATTERN_ is a glob, as for *--out* in *gpl-run*(1). By default all files are
@@ -109,7 +108,7 @@ only if a _PATTERN_ names it. OUTPUT FILES in *gpl-run*(1) has both rules.
 	Make *last* and *all* include other users' jobs.
 
 *--local*
-	Select local runs instead of cluster jobs.
+	Use the private queue of this machine, not a cluster.
 
 *--json*
 	Print one JSON object, described under JSON.
@@ -187,7 +186,7 @@ command created it and you have not changed it. The deletion waits until all oth
 are on disk. Nothing is deleted for an attempt that was restarted or has no files left, or
 while some files cannot be listed.
 
-A local run or a job with *--no-stage* cannot be followed.
+A job with *--no-stage* cannot be followed.
 
 # SOURCE
 
@@ -204,7 +203,7 @@ The peer that accepted a job keeps its source while the job is in the cluster's 
 by default for a week after its end. A full disk removes the last copy only with
 *evict_inputs* in *gpl.toml*(5). The source also expires with *gpl forget --everything*,
 *gpl data prune*, *gpl data rm* of the job's data, or when its holders leave the cluster.
-Local runs and jobs with *--no-stage* store no source.
+Jobs with *--no-stage*, and those that *gpl-leave*(1) has kept, have no source.
 
 # JSON
 

@@ -2,7 +2,7 @@ gpl-history(1)
 
 # NAME
 
-gpl-history - list local runs that have output files, or set how long jobs are kept
+gpl-history - list private jobs that have output files, or set how long jobs are kept
 
 # SYNOPSIS
 
@@ -10,25 +10,20 @@ gpl-history - list local runs that have output files, or set how long jobs are k
 
 # DESCRIPTION
 
-A local run is a job that ran without a cluster, or whose results *gpl-leave*(1) has kept.
-*gpl history* lists your ended local runs
-on this machine that have output files available to *gpl get*, oldest first. It shows the
-ID, end time, outcome, number and size of files, and name or command. IDs start with L, as
-in *L3*, to distinguish them from cluster jobs.
+*gpl history* lists the ended jobs of the private queue that have output files for *gpl get*,
+oldest first. They include the results that *gpl-leave*(1) has kept. It shows the ID, end time,
+outcome, number and size of files, and name or command. IDs such as *L3* select these jobs in
+every command, also while a cluster is in use. *gpl status --all --local* lists all jobs of the
+private queue.
 
-The outcome is "exited N", "signalled N", "timed out", "cancelled", "failed to start" or
-"lost". A run is lost if its *gpl* process was killed. It has no end time, and the files
-written until then are kept.
-
-Files are kept for at least a week. After that they are deleted, oldest first, while less
-than 10% of the file system is free. *gpl run* checks this at most once an hour.
+The outcome is "exited N", "signalled N", "timed out", "cancelled", "failed to start" or "lost".
 
 # CLUSTER HISTORY
 
 *gpl status --all* lists a cluster's jobs. The cluster keeps an ended job, with its logs and
 input files, until it exceeds *--keep* or *--keep-jobs*. Both limits are stored in the cluster,
 and also apply to jobs that have already ended. Lowering one deletes history permanently.
-They do not affect local runs.
+The private queue has its own limits.
 
 A job is kept beyond these limits while it has output files that *--out* has not delivered.
 Output files that were never downloaded are safe for *--keep* or a week, whichever is longer,
@@ -44,7 +39,7 @@ each job in memory.
 # OPTIONS
 
 *--limits*
-	Print the cluster's limits instead of the local runs.
+	Print the cluster's limits instead of the jobs.
 
 *--keep* _DUR_
 	Keep ended jobs for _DUR_, from 1h to 3650d. The default is 7d. Only for administrators.
@@ -61,7 +56,7 @@ each job in memory.
 	Print one JSON object, described under JSON.
 
 *--quiet*
-	Print only the run IDs, one per line.
+	Print only the job IDs, one per line.
 
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).
@@ -71,7 +66,7 @@ each job in memory.
 The object is {"schema": 1, "jobs": [...]}, in the order of the table. Each element has:
 
 *job*
-	The number of the run.
+	The number of the job.
 
 *name*
 	Its name, or null.
@@ -83,7 +78,7 @@ The object is {"schema": 1, "jobs": [...]}, in the order of the table. Each elem
 	The directory in which it was started.
 
 *started_ms*, *ended_ms*
-	Milliseconds since 1970-01-01 UTC. *ended_ms* is null for a lost run.
+	Milliseconds since 1970-01-01 UTC.
 
 *outcome*
 	The outcome, as in the table.

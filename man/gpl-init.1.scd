@@ -96,7 +96,7 @@ Stopped peers are started first. Nothing is removed if a host is unreachable, ru
 another release, if only machines with the role worker would remain, or if the cluster would
 end with unfinished jobs. Repeat the command after an interruption.
 
-Results that nobody has downloaded, and that no other machine takes, become local runs on
+Results that nobody has downloaded, and that no other machine takes, move to the private queue of
 their host. That host leaves the cluster, but keeps gpl, and the exit status is 1. Log in
 and use *gpl history* and *gpl get* there. Then repeat the command with *--force*.
 
@@ -150,7 +150,7 @@ neither; see *gpl*(1). On the first host, it becomes the cluster.
 
 *--force*
 	With *--remove*, cancel the jobs on the hosts, and delete all data that no other machine
-	takes: output files, also those of local runs, and the inputs and checkpoints of unfinished
+	takes: output files, also those of the private queue, and the inputs and checkpoints of unfinished
 	jobs. An unreachable host is only removed from *peers*. The hosts must be named.
 
 *--binary* _FILE_

@@ -48,14 +48,14 @@ account than the worker's, because its jobs could read your key.
 # WHAT A WORKER MACHINE CAN READ
 
 A machine with the role worker, including a pool's, gets the whole replicated log. Files are not in
-the log, and their hashes give no access to them. The values of *--env* and Python arguments are
-encrypted there. The machine receives them only for a job that is assigned to it. These limits
+the log, and their hashes give no access to them. Nor are the values of variables. Python arguments
+are encrypted there. The machine receives these only for a job that is assigned to it. These limits
 remain:
 
 - Any job may be assigned to it, because it can claim any name, labels and hardware. It then also
   reads the output files that this job names with *--data*. A *--notify* command is a job with its
   subject's files and variables.
-- Encryption starts when you first invite a worker or add a pool. The values of earlier jobs are
+- Arguments are encrypted once you first invite a worker or add a pool. Those of earlier jobs are
   readable until the cluster forgets those jobs and compacts its log.
 - The rest of a job's description is readable: its command line, *--notify* command, name, paths,
   launcher settings and error messages, the names of its variables and function, and the total size

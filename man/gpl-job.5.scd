@@ -103,7 +103,6 @@ is false in a job file or in Python turns its default off. These defaults are sk
   *--on*, *on* with *--local*, and *nodes* or *array* with *--tty*.
 - Those that need a missing option, such as *retry_on* without *retries*.
 - *stage* paths in another part of the project that do not exist.
-- In a local run, those for the queue, such as *retries*, *priority* and *checkpoint*.
 - For a batch script, *cpus*, *array*, *each_line*, *each_file*, *grid*, *grid_file*,
   *nodes*, *no_stage* and *tty*.
 - For a call from Python, *no_stage*. For an actor, also *retries*.

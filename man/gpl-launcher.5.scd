@@ -62,24 +62,25 @@ that is not hidden; see *hide_other_gpus* in *gpl.toml*(5).
 
 # BUILT-IN LAUNCHERS
 
-The launcher is detected from the name of the command's program. If a script calls the
-launcher, name it with *--launcher*. The output and failures of individual ranks are then
+The launcher is detected from the name of the command's program. If a script calls a
+launcher other than torchrun, name it with *--launcher*. The output and failures of individual ranks are then
 left to the launcher and the script. The same applies to a launcher that is run through
 env, time, nice, timeout, stdbuf, numactl or uv.
 
-Without a launcher, *gpl* reads the scripts that the command names and the modules that
-they import from the job's directory, up to 200 files and 4 MiB. It warns if they call
-accelerate or deepspeed, or create a Lightning Trainer without num_nodes.
+Without *--launcher*, *gpl* samples the first node's processes of a plain or torchrun job. The
+job fails with exit code 125 if the nodes form separate worlds:
 
-*gpl* also samples the processes of the first node. It warns if a launcher has started all
-its ranks there, or on Linux if a process loads MPI without a launcher, or JAX without its
-variables. A short-lived
-process can escape this. It also warns if Lightning logs the end of training but no
-distributed start. *--launcher plain* silences all these warnings.
+- A launcher has started all its ranks on that node, or torchrun has --standalone.
+- On Linux, a process loads MPI without a launcher, or JAX without its variables.
+- Lightning logs the end of training, but no distributed start.
+
+A short-lived process can escape this. For independent nodes, pass *--launcher plain*.
 
 *plain*
 	Any other program. It runs once on each node, or *--ranks-per-node* times, with RANK,
-	WORLD_SIZE, LOCAL_RANK, LOCAL_WORLD_SIZE and NODE_RANK set.
+	WORLD_SIZE, LOCAL_RANK, LOCAL_WORLD_SIZE and NODE_RANK set. Unless *--launcher plain* is
+	given, it also gets the PET\_ variables with which a torchrun that it starts joins all
+	nodes, with one rank per GPU.
 
 	Lightning logs the size of its world before it waits for the other ranks. If the
 	command is Python itself and *--ranks-per-node* is not given, *gpl* then starts the
@@ -116,7 +117,8 @@ distributed start. *--launcher plain* silences all these warnings.
 	must call them by name alone; otherwise *gpl* warns when the job ends.
 
 *openmpi*, *mpich*
-	mpirun and mpiexec; the implementation is detected. They run on node 0 and use
+	mpirun and mpiexec; the implementation is detected, and Intel MPI counts as *mpich*.
+	They run on node 0 and use
 	*gpl-rsh*(1) instead of ssh. Each node has one slot per GPU. Without GPUs it has
 	*--cpus* slots, or one.
 

@@ -24,7 +24,7 @@ were downloaded.
 A leaving peer accepts no results from ephemeral workers. The hand-over of those that it
 already has waits until their worker has reported the end of the task.
 
-The configuration and the local runs are kept. The cluster key is also kept, unless the
+The configuration and a separate private queue are kept. The cluster key is also kept, unless the
 cluster never had another machine. The other peers continue with the queue. After the last
 peer leaves, the next *gpl worker* creates a new cluster.
 
@@ -38,21 +38,22 @@ it keeps those of a person. The cluster lists a member until *gpl-revoke*(1).
 
 # KEPT RESULTS
 
-Output files, checkpoints, values of spawned calls and edits of sessions become local runs if
-nobody has downloaded them and no other reachable peer has them. This includes the cluster's
-last machine. Each job becomes one run, with all that this machine has of the affected tasks.
-Logs are not kept. The command names the runs, and *gpl-history*(1) lists them.
+Output files, checkpoints, values of spawned calls and edits of sessions move to the private
+queue if nobody has downloaded them and no other reachable peer has them. This includes the
+cluster's last machine. Each job becomes an ended job there, with all that this machine has of
+the affected tasks. It keeps its number, unless the private queue has passed that number.
+The command names the jobs, and *gpl-history*(1) lists them. Logs and sources are not kept, so
+these jobs cannot be rerun.
 
-*gpl get L3* and *gpl ls L3* read a run. For a week, *last* means the newest of them if no
-cluster is reachable, or if it has no job of yours. If the files of an array's tasks
+*gpl get L3* and *gpl ls L3* read such a job. If the files of an array's tasks
 conflict, each task gets the directory _JOB_._TASK_. In Python,
 *gpulayer.job("L3").result(trust=True)* returns a spawned value.
 
-The runs belong to the worker's account. After the system worker has left, an administrator
+The jobs belong to the worker's account. After the system worker has left, an administrator
 passes them on to their owners, as in *sudo -u gpl gpl get L3 --into /tmp/ana*.
 
-The files are linked, not copied, so a run needs only a few disk blocks. If the runs cannot be
-created, the command fails and deletes nothing. An interrupted command can be repeated.
+The files are linked, not copied, so a job needs only a few disk blocks. If they cannot be
+kept, the command fails and deletes nothing. An interrupted command can be repeated.
 
 # OPTIONS
 
@@ -61,7 +62,7 @@ created, the command fails and deletes nothing. An interrupted command can be re
 	A machine with the role worker cancels only its own tasks.
 
 *--force*
-	Leave even if an unfinished job loses data, and keep no results as local runs.
+	Leave even if an unfinished job loses data, and keep no results.
 
 *--quiet*
 	Print only errors and warnings.

@@ -100,6 +100,9 @@ printed if they are available.
 *--quiet*
 	Suppress gpl's own messages, except errors.
 
+*--local*
+	Use the private queue of this machine, not a cluster.
+
 *--peers* _HOST_[:_PORT_],...
 	Connect through these peers. See *--peers* in *gpl-run*(1).
 

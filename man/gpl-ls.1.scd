@@ -16,7 +16,7 @@ far. For an array or a multi-node job, each row starts with its task or node.
 A file that cannot be downloaded is
 listed with the reason.
 
-_JOB_ selects one job, some of its tasks or a local run, as in *gpl-get*(1). _PATH_ is a
+_JOB_ selects one job or some of its tasks, as in *gpl-get*(1). _PATH_ is a
 file, a directory or a glob, relative to the job's directory. Only the job's owner and
 administrators can list its files.
 
@@ -32,7 +32,7 @@ DIRECTORIES in *gpl-get*(1).
 	Make *last* include other users' jobs.
 
 *--local*
-	Select a local run instead of a cluster job.
+	Use the private queue of this machine, not a cluster.
 
 *--json*
 	Print one JSON object, described under JSON.

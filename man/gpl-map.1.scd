@@ -26,8 +26,7 @@ other calls continue, even if the failure crashed the interpreter. Ctrl-C cancel
 remaining calls.
 
 The calls are divided among the tasks of one array, at most 128. Resource options apply to
-each task. With *--time-limit* or *--retries*, each call is its own task. Without a
-cluster, the calls run one at a time and the results are printed at the end.
+each task. With *--time-limit* or *--retries*, each call is its own task.
 
 # OPTIONS
 

@@ -172,7 +172,7 @@ Recovery can discard accepted jobs and can run jobs twice.
 - Peers that return, or that were only disconnected, follow the recovered peer. Changes
   that only they had accepted are discarded. Their old log is kept as
   _peer/log-before-..._ in their state directory. The unfetched output files, checkpoints
-  and spawned values of discarded jobs become local runs there; see *gpl-history*(1). So do
+  and spawned values of discarded jobs move to the private queue there; see *gpl-history*(1). So do
   those of jobs that were deleted while that peer was away.
 - Make sure that the other voters are gone. If a majority of them restarts and does not
   reach the recovered peer within 5 seconds, it continues on its own and may run queued

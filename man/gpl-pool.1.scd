@@ -62,8 +62,8 @@ failure. A third failure in a row pauses it.
 
 The worker of a pool passes its own environment on to its jobs, such as *HF_HOME* and
 *NCCL\_\** from a pod template or from the site's modules. With Slurm, that includes the
-variables that sbatch copies from the coordinator's environment. A job's *--env* takes
-precedence. These variables are withheld:
+variables that sbatch copies from the coordinator's environment. A job's own and
+inherited variables take precedence. These variables are withheld:
 
 - Those of gpl, Slurm and Kubernetes, and those that describe the worker's shell session
   or Python, such as *PYTHONPATH*.

@@ -384,7 +384,7 @@ upload bytes+, forward for?+)
 	Python environment. It is ignored if it exceeds 32 KiB.
 	With _is in burst_, the job may wait briefly to share a log entry with further ones.
 
-*6 follow* (job, tasks?, from..., live, attached, last bytes?, confirms+, ran on+)
+*6 follow* (job, tasks?, from..., live, attached, last bytes?, confirms+, ran on+, is caller+)
 	Streams a job's output, one attempt after another. For an array, streams the
 	output of all tasks, or of _tasks_, as they write it. Each stream starts at its
 	position in _from_. A stream without a position starts at its beginning, or with
@@ -392,7 +392,8 @@ upload bytes+, forward for?+)
 	(except for an array), then job ended once the tasks have ended. Without _live_,
 	the peer sends the existing output and then done. With _attached_, no output may
 	be dropped, so the job blocks at its output limit; the job's status also shows
-	when this client has gone. A drained, idle peer sends done to another peer as soon
+	when this client has gone. With _is caller_, the peer cancels the job if the client closes
+	its connection and does not follow again. An attached submit of calls implies it. A drained, idle peer sends done to another peer as soon
 	as it has sent all its output of an array, so that it can leave without being
 	reported missing.
 
@@ -436,14 +437,14 @@ is preemptible?+)
 	Response: done.
 
 *15 rerun job* (request, job, again, tasks..., after...+, parent+, resumes+,
-description?+, secrets...+, replaced paths...?+, packages+, shell?+)
+description?+, secrets...+, replaced paths...?+, packages+, shell?+, caller?+)
 	Submits a new job with the same description and tree, but with _after_ and _parent_
 	instead of its own. _Tasks_ limits an array to those ranges. A job that had
 	secrets is refused. _Again_ is as in submit job, and _resumes_ as in checkpoint wish.
 	A _description_ is submitted in place of the job's own, with _secrets_. It may name
 	only that job's trees. With _replaced paths_, it may also name trees that the client has
 	uploaded. The peer then adds to its tree the files of the original tree that are not at or
-	below these paths. _Packages_ is as in submit job.
+	below these paths. _Packages_ is as in submit job. _Caller_ is for a job that has none stored.
 	Response: submitted.
 
 *16 signal task* (job, task, signal, target+)
@@ -452,10 +453,10 @@ description?+, secrets...+, replaced paths...?+, packages+, shell?+)
 	attempt is running.
 
 *17 send input* (job, offset, data, end)
-	Sends standard input to a job that has _pass stdin_. Data is sent in order,
+	Sends standard input to a job that has _pass stdin_ or _offers stdin_. Data is sent in order,
 	starting at offset 0 for each attempt. Data at an offset that was already accepted
 	is ignored. Further data may reuse the number of the first request. Responses:
-	input taken, repeated as the job accepts data. If the job is not running yet, the
+	input taken, repeated as the job reads data. If the job is not running yet, the
 	response is refused, and the client may retry.
 
 *18 exec in task* (job, task?, command..., reading?)
@@ -511,7 +512,7 @@ below+, with earlier+)
 	Removes the receiving peer from the cluster. It exits after sending done. Without
 	_end jobs_, the request is refused while jobs run on the peer. The last peer of a
 	cluster refuses while any job is unfinished. Without _force_, it is refused if an
-	unfinished job would lose data, or if unfetched last copies cannot be kept as local runs.
+	unfinished job would lose data, or if unfetched last copies cannot be kept.
 	Handing over may precede the response.
 
 *26 ask health* ()
@@ -550,10 +551,10 @@ takes record+, batch...+)
 	submitted. Missing data is fetched from _home_, the sender. Response: done, once
 	the copy is on disk.
 
-*33 ask secrets* (request, unseals+)
+*33 ask secrets* (request, unseals+, wants variables+)
 	Peers only. Fetches the secrets of a job that will run on the sender. Response:
 	secrets are, or refused. With _unseals_, its only value is the plain text of the job
-	spec's _sealed_.
+	spec's _sealed_, and with _wants variables_ that of its _variables tree_.
 
 *34 recover cluster* ()
 	Declares the other voters permanently lost. The receiving peer continues alone in
@@ -829,10 +830,11 @@ single copies+, cannot recover+, history+, is incomplete+, was restored+)
 	damaged, and so not in the bundle.
 
 *20 job notes* (kept files, kept bytes, kept until?, left out bytes, client gone, started
-at?, has output, ran, unsaved, stores files+, replicas...+)
+at?, has output, ran, unsaved, stores files+, replicas...+, has caller+)
 	Facts about a job that this peer knows and the replicated state does not contain.
 	_Has output_ means that the peer has the job's output or a copy of it. _Ran_ means
 	that the job ran there. _Replicas_ has a replica health for each replica there.
+	_Has caller_ means that a client follows the job there with _is caller_.
 
 *21 again* (why)
 	No result is available, and the client should repeat the request. _Why_ is a
@@ -903,9 +905,10 @@ background tasks)
 	succeeded, failed, cancelled, timed out and lost. _Waits_ are those up to 1 s, 10 s, 1, 5
 	and 15 minutes, 1, 4, 12 and 24 hours, and longer ones.
 
-*40 handing over* (items, lost...)
+*40 handing over* (items, lost..., kept...)
 	Other peers still have to copy _items_ from the leaving peer. _Lost_ names
-	what they could not copy.
+	what they could not copy. Each of _kept_ is (id, label, has value), for a job that moves to
+	the private queue.
 
 *41 task report* (rows..., listing?)
 	A client gets one row for each task. A peer gets one for each file that the
@@ -1529,6 +1532,12 @@ keeps+, older was+, older?+)
 	maintenance. _By_ is a name. The tasks are queued again or end as timed out; see STOPPED
 	JOBS in *gpl-peers*(1). Has no effect if the assignment has ended or is stopping.
 
+*40 import* (request, submitter, id, job, submitted at, started at?, at, ended..., assignment count, stored..., checkpoints..., setups..., packages)
+	Adds a job that has ended elsewhere, and whose results the submitter's peer holds. Each of
+	_ended_ is (tasks, outcome), and each of _stored_ is (tasks, assignment, results, setup).
+	Assignments count from 1, and get new numbers. Further commands with the same _request_ add
+	rows, until all tasks have ended. Refused if _id_ is taken.
+
 # FUNCTIONS
 
 These formats carry Python function calls. Numbers are 8 bytes, little-endian.
@@ -1540,6 +1549,9 @@ end of the last. The records follow: a JSON header, the function, and the argume
 each call. The header has _count_, _batch_ (the number of calls in one task), and how to
 find the function. Calls larger than 8 KiB are stored instead as the file _calls_ in the
 job's data set of kind arguments.
+
+The function's record may start with the byte G, a size, and a pickled list of changed globals. Each
+has its module's name or its class, its name, its value, and whether it was changed in place.
 
 For each call, the task's standard output has a line "NUMBER KIND SIZE", followed by SIZE
 bytes. Kind 0 is the return value. Kind 1 is a traceback, a zero byte and the exception.
@@ -1682,8 +1694,8 @@ wait. *gpl python --await* _JOB_ waits likewise for a spawned call. It responds 
 An output event is the request's ID, a kind, a number, a size and that many bytes. The
 kinds, starting at 0, are value, raised, lost, printed, taken, ended, busy, hello and
 queued. For value, raised and lost, the number identifies the call. For taken, it is the job
-ID. For hello, it is 1 if there is a cluster, and the bytes are a JSON object with
-_protocol_ and _queue_options_. The package sends its own protocol in *GPL_PACKAGE_PROTOCOL*, and
+ID. For hello, it is 1 for a private queue, 2 for a child peer, and the bytes are a JSON object with
+_protocol_. The package sends its own protocol in *GPL_PACKAGE_PROTOCOL*, and
 each side refuses another number. Queued lets *submit* return before the job is taken.
 
 A _detached_ request ends when its job is taken. A _repeatable_ one gets an event of kind 10
@@ -1830,7 +1842,7 @@ line use+, continues+, caller site+)
 secrets..., time limit?, calls?, terminal?, data..., inputs...+, umask?+,
 batch?+, has long command+, skips empty lines+, port?+, call format+, stop?+,
 sealed+, is session+, worker data...?+, python path?+, is generator+, layout?+,
-omits project files+, needs...+)
+omits project files+, needs...+, caller?+, variables tree+, offers stdin+)
 	Staging: copy, none. Call format: plain, packed, actor, streamed; see *FUNCTIONS*.
 	_Secrets_ are names only. _Folder_ is the submitter's
 	directory, in which the job runs if it is not staged. _Umask_ is the submitter's,
@@ -1840,10 +1852,18 @@ omits project files+, needs...+)
 	_Sealed_ occurs only in the log and in snapshots. It is a log key's _key_, followed by a
 	libsodium sealed box for that key. The box holds each value of _env_, followed by a NUL
 	byte, and then _calls_. Those values and _calls_ are empty in the spec.
+	_Caller_ is a caller state, and occurs only in messages. The peer that admits the job moves it
+	and the values of _env_ into the encrypted file _variables_ of the _variables tree_. Only the
+	values of GPL_CALLER, GPL_GIT_COMMIT, GPL_GIT_DIRTY and SLURM_ARRAY_TASK\_\* stay. A submission must not name that tree.
 	A job with _is session_ runs the sshd of *gpl-dev*(1) instead of its command.
 	_Python path_ has a colon-separated entry for each one of PYTHONPATH in _env_: the path of
 	its copy in the job's directory, or nothing. A copy that starts with ./ is searched before
 	the original, and any other after it.
+
+*caller state* (variables, withheld..., unsent programs, accelerate config)
+	_Variables_ has each NAME=VALUE after its length and a colon. _Withheld_ are the names of
+	credentials. _Unsent programs_ has the same form, with a directory as each name, and programs in it,
+	separated by slashes, as the value.
 
 *job layout* (directory, project levels, wants same path, path warning)
 	_Directory_ is the submitted directory's path in the attempt's _work_, and the project's top
@@ -1950,7 +1970,10 @@ gpu memory bytes?+, is awaited?+)
 *requirement* (gpus, kind?, gpu memory?, gpu share, gpu model, compute capability?, cpus?,
 memory?, frameworks..., environment, on, labels..., python?, data..., checks builds+,
 platform?+, built for?+, image?+, exclude...+, avoid?+,
-locked?+, hosts?+, is exclusive+, same path+, gpu code?+, tools?+, shell?+)
+locked?+, hosts?+, is exclusive+, same path+, gpu code?+, tools?+, shell?+,
+guard id+, is lone call+)
+	_Guard id_ names the socket at which the client of a plain run offers its guard. Such a job, and
+	a lone call, reserve only the CPUs that they request. Only a private queue accepts either.
 	Kinds: cuda, rocm, mps, xpu. Memory sizes are in bytes. _Built for_ is the platform of the
 	uploaded program, and applies if there is no _platform_. _Avoid_ is internal to the
 	scheduler, and a job that has it is refused.
@@ -2043,7 +2066,7 @@ caches bytes, homes...+)
 	Zeros pad its integer part to _width_ digits.
 
 *gang* (nodes, launcher, more nodes, ranks per node, start timeout, own?,
-unused+, detects newer launchers+, extends start timeout+)
+unused+, detects newer launchers+, extends start timeout+, is one world+)
 
 *launcher* (runs, args..., env..., rank variable)
 	Runs: each rank, each node, first node.

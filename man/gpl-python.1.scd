@@ -28,7 +28,10 @@ makes the calls. Workers use their own copy. The package needs Python 3.8 or new
 	FUNCTIONS in *gpl-protocol*(7).
 
 *--local*
-	With *--serve*, run the calls on this machine, bypassing any cluster.
+	With *--serve*, use the private queue.
+
+*--detach*
+	With *--serve*, submit calls that outlive this process.
 
 *--no-default* _KEY_
 	With *--serve*, as in *gpl-run*(1).

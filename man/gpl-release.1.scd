@@ -24,6 +24,9 @@ that have not ended. See JOBS in *gpl*(1).
 *--quiet*
 	Print only errors.
 
+*--local*
+	Use the private queue of this machine, not a cluster.
+
 *--peers* _HOST_[:_PORT_],...
 	Connect through these peers. See *--peers* in *gpl-run*(1).
 

@@ -40,6 +40,10 @@ for a Python function. *gpl rerun* reports which files it used. Secrets are dele
 job ends, so a rerun with the original files needs each *--secret* again. An actor cannot
 be rerun. The rerun of a call whose arguments were in shared memory fails; see *gpulayer*(3).
 
+The new job has the original's variables, including the inherited ones. They are deleted with
+the job's source. A rerun with the current files then inherits yours and warns, or is refused if the
+original had *--env*.
+
 _JOB_ is a job number, a list such as *1-3,8*, a job name, *last* or *all*. See JOBS in
 *gpl*(1). _JOB_._TASK_ and _JOB_._FIRST-LAST_ select tasks of an array, as in *14.17* and
 *14.100-199*.
@@ -120,6 +124,9 @@ Change the options that only services have with *gpl-serve*(1).
 
 *--quiet*
 	Print only the new job numbers and errors.
+
+*--local*
+	Use the private queue of this machine, not a cluster.
 
 *--peers* _HOST_[:_PORT_],...
 	Connect through these peers. See *--peers* in *gpl-run*(1).

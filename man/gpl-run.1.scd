@@ -25,11 +25,9 @@ options on the command line are added to those in the file, and other options ov
 _SCRIPT_ is a Slurm batch script with #SBATCH lines; see *gpl-sbatch*(7).
 
 If a peer runs on this machine or a cluster key is installed, the job is submitted to the
-cluster; see CLUSTER JOBS. Without one, an option that needs a cluster starts a private
-queue; see *gpl*(1). Any other job is a _local run_: the *gpl* process starts it
-immediately, and it cannot outlive that process. Its output is not stored. If the terminal
-closes, the files written until then are kept, and the *--out* files are downloaded unless
-*gpl* was killed with SIGKILL.
+cluster; see CLUSTER JOBS. Without one, it goes to your private queue. Unless you give an option
+that concerns queueing, it is a _plain run_ there, which behaves like a child of your shell, and
+ends with *gpl run*. See PRIVATE QUEUE in *gpl*(1).
 
 *gpl*(1) describes the formats of _DUR_ and _SIZE_, the input limits, the exit codes and
 the handling of signals.
@@ -49,7 +47,7 @@ warning. A default of the project does not.
 	Set the environment variable _K_ to _V_. Without =_V_, copy its current value, if it
 	has one. May be repeated; the last value of a variable wins.
 
-	In a cluster, PYTHONPATH is extended with the job's copies of its directories. The copy
+	In a cluster, a given or inherited PYTHONPATH is extended with the job's copies of its directories. The copy
 	of a staged directory comes before the original, unless ignore rules exclude a module
 	or a package's file from it. Other directories of up to 256 MiB are uploaded, and come
 	after the original. Archives, site-packages and dist-packages are not uploaded.
@@ -69,13 +67,8 @@ warning. A default of the project does not.
 	repeated.
 
 *--stdin*
-	Also *-i*. Forward standard input to the job. By default the job reads end of file
-	immediately. If *gpl run* or its machine disappears, the job reads end of file 5
-	minutes later.
-
-	A restarted job receives the input again from the beginning. If the input is too
-	large to replay (see LIMITS in *gpl*(1)), *gpl run* cancels the job and exits with
-	125.
+	Also *-i*. Forward standard input even if it is a terminal or a device, and read up to
+	4 MiB ahead of the job, which is faster over a distant link. See STANDARD INPUT.
 
 *--tty*
 	Also *-t*. Allocate a terminal for a shell, debugger or editor. It has the size, TERM,
@@ -94,7 +87,7 @@ warning. A default of the project does not.
 	365d. If another job then waits for them, warn again, and stop the task after _DUR_ or one
 	minute, whichever is shorter. *--signal*, *--grace*, *--checkpoint* and *--retries* apply
 	as at the time limit, and the exit code is 124. A shorter *gpu_idle_limit* of the worker
-	takes precedence. The option has no effect in a local run.
+	takes precedence.
 
 	Load is sampled every 2 seconds, so shorter bursts can be missed. Unknown load and a
 	restart of the worker start the count again. A MIG slice is never idle. A shared card is
@@ -126,14 +119,14 @@ warning. A default of the project does not.
 	Restart the job up to _N_ times if it fails. A cancelled job is not restarted. Each
 	attempt gets a fresh copy of the files, plus its *--checkpoint* directory. The delay
 	before a retry starts at 100 ms and grows to one minute. A retry prefers another machine,
-	then another GPU. Default: 0. Needs a cluster.
+	then another GPU. Default: 0.
 
 *--retry-on* _CODES_
 	With *--retries*, retry only after these exit codes, such as *1,137*. 128+N stands for
 	signal N. The loss of a machine is governed by *--on-loss* instead.
 
 *--on-loss* _POLICY_
-	Choose what happens when the job's machine becomes unreachable. Needs a cluster.
+	Choose what happens when the job's machine becomes unreachable.
 
 	*wait*, the default, lets the job continue there. Its outcome is recorded when the
 	machine returns.
@@ -149,7 +142,7 @@ warning. A default of the project does not.
 
 *--priority* _N_
 	Set the queue priority. Higher priorities start first, and equal ones in submission
-	order. It may be negative. Default: 0. Needs a cluster. It orders only your own jobs:
+	order. It may be negative. Default: 0. It orders only your own jobs:
 	people take turns by fair share; see *gpl-usage*(1).
 
 *--preemptible*
@@ -159,13 +152,13 @@ warning. A default of the project does not.
 	nodes of a multi-node job stop together. It cannot be combined with *--stdin* or
 	*--tty*. Preemptible jobs do not preempt each other, and a service cannot be
 	preemptible. The job may also use machines that are reserved for other people; see
-	*gpl-peers*(1). Needs a cluster.
+	*gpl-peers*(1).
 
 *--assign-ahead*
 	Let a short job wait on a worker behind similar ones, which is faster for thousands of
 	separate jobs. If that worker fails, *--on-loss* applies as if the job had started, so
 	it can be lost or wait for the machine. Jobs with *--on-loss retry* are assigned ahead
-	without this option. Needs a cluster.
+	without this option.
 
 	It applies while your recent jobs of the same program took up to a second on average.
 	Up to 64 jobs with the same requirements, priority and *--on-loss* then wait behind each
@@ -185,7 +178,7 @@ warning. A default of the project does not.
 	*gpl status --json*, with *schema* and without *used*, *provenance* and *grid*. The counts of
 	kept files cover only that machine. An array or a version of a service notifies once.
 
-	The command has the job's input files and *--env* variables, but not its secrets, Python
+	The command has the job's input files and variables, but not its secrets, Python
 	environment or output files. It runs for at most 5 minutes, preferably on the job's
 	machine, and is not retried. A machine with the role worker must match the job's *--on*
 	and *--label*. It reserves nothing, so it waits for no CPU or quota; at most
@@ -193,14 +186,14 @@ warning. A default of the project does not.
 	memory limit, and is not queued for a former member.
 
 	At most 4,096 bytes. Default: *notify* in *gpl.toml*(5), which an empty _COMMAND_ turns
-	off. Needs a cluster.
+	off.
 
 *--after* _JOB_[:_COND_]
 	Start only after _JOB_ has ended: a number, *last*, a name, or a glob of names.
 	If the condition is not met, this
 	job fails to start, with exit code 125. May be repeated; all conditions must hold. In a
 	script, pass the number: *last* can miss a job that was just submitted through another
-	peer. Needs a cluster. _COND_ is one of these:
+	peer. _COND_ is one of these:
 
 	*ok*, the default: _JOB_ exited with 0.
 
@@ -219,7 +212,7 @@ warning. A default of the project does not.
 
 *--allow-pending*
 	Queue the job even if no current machine can run it, so that it starts when a suitable
-	one joins. Needs a cluster.
+	one joins.
 
 *--forward* [_ADDR_:]_PORT_
 	Forward this local port to the job while *gpl run* is attached, as *gpl-forward*(1)
@@ -230,13 +223,13 @@ warning. A default of the project does not.
 	Start once this service is ready, and give the job a local address that reaches it; see
 	ENVIRONMENT OF A JOB and *gpl-serve*(1). The service must exist. If it ends before it is
 	ready, the job fails to start with code 125. The job's peer serves the address, so
-	connections fail while that peer restarts. May be repeated. Needs a cluster.
+	connections fail while that peer restarts. May be repeated.
 
 ; @options flags run@
 
 ## Arrays
 
-These options need a cluster. See ARRAYS.
+See ARRAYS.
 
 *--array* _RANGE_[%_N_]
 	Run one task for each number in _RANGE_, at most _N_ at a time. _RANGE_ uses Slurm's
@@ -282,7 +275,7 @@ These options need a cluster. See ARRAYS.
 
 ## Multi-node jobs
 
-These options need a cluster. See *gpl-launcher*(5).
+See *gpl-launcher*(5).
 
 *--nodes* _N_[-_M_]
 	Run on _N_ machines at once, or on up to _M_ if they are free. Resource options apply
@@ -334,7 +327,7 @@ start with ../ or be absolute paths inside the project.
 	number, its name or *last*. For an array or a multi-node job, it takes the files of all
 	tasks. _JOB_._TASK_ takes those of one task, but still waits for the whole job. An
 	existing local path wins, unless _JOB_ is a plain number or *last*.
-	Files that *--out* has already downloaded count too. This form needs a cluster. A job
+	Files that *--out* has already downloaded count too. A job
 	with *--no-stage* does not see the files.
 
 	That form has the files that _JOB_ wrote, and the job's output has a warning if the
@@ -372,7 +365,7 @@ start with ../ or be absolute paths inside the project.
 	See PROGRAMS.
 
 *--checkpoint* _DIR_
-	Preserve the job's directory _DIR_ across attempts and machines. Needs a cluster.
+	Preserve the job's directory _DIR_ across attempts and machines.
 	_DIR_ may be a dot or a glob, for the matching files that the job has changed.
 	See CHECKPOINTS.
 
@@ -426,8 +419,8 @@ start with ../ or be absolute paths inside the project.
 	See RESOURCES.
 
 *--cpus* _N_
-	Reserve _N_ CPUs and set *OMP_NUM_THREADS*. By default a cluster job reserves 1 CPU, a
-	local run reserves none, and the variable is not set.
+	Reserve _N_ CPUs and set *OMP_NUM_THREADS*, unless you have set it. By default a queued job
+	reserves 1 CPU, and a plain run reserves none.
 
 *--memory* _SIZE_
 	Require this much main memory. In a cluster it is reserved for the job. A job that
@@ -482,12 +475,12 @@ start with ../ or be absolute paths inside the project.
 	emulator also meets that default. *any* turns it off.
 
 *--label* _K=V_
-	Require a machine with this label. A local run has no labels. May be repeated.
+	Require a machine with this label. May be repeated.
 
 ## General
 
 *--local*
-	Make a local run, even if a peer runs here or a cluster is configured by a key,
+	Use the private queue, even if a peer runs here or a cluster is configured by a key,
 	*GPL_PEERS* or *--peers*.
 
 *--peers* _HOST_[:_PORT_],...
@@ -521,7 +514,7 @@ start with ../ or be absolute paths inside the project.
 
 *--dry-run*
 	Show the sizes of the files that would be staged, and the rule that excludes each
-	other path. If a file supplies options, also show the origin of each value. Nothing is
+	other path. Name the withheld credentials. If a file supplies options, also show the origin of each value. Nothing is
 	uploaded or run.
 
 *--json*
@@ -549,9 +542,9 @@ start with ../ or be absolute paths inside the project.
 . With a key, any peer found by mDNS on the local network within 2 seconds.
 
 If none responds and this machine has a key or belongs to a cluster, *gpl run* exits with
-125. It never falls back to a local run unless you pass *--local*.
+125. It never falls back to the private queue unless you pass *--local*.
 
-A cluster job has the same output, exit code and output files as a local run. It differs
+A cluster job has the same output, exit code and output files as a plain run. It differs
 in these ways:
 
 - The job waits in the queue. *gpl run* prints the reason after one second on a terminal,
@@ -634,8 +627,8 @@ more than 1,000 gaps. If none remains, *gpl* submits no job and exits with 0.
 
 A grid is an array whose tasks have named values. Tasks are numbered from 0. The last
 *--grid* varies fastest, and the rows of *--grid-file* slowest. *--array* selects tasks by
-number, and *--array %8* runs 8 at a time. *--dry-run* lists the first 10,000 commands,
-also without a cluster. Output lines start with the task's number and values.
+number, and *--array %8* runs 8 at a time. *--dry-run* lists the first 10,000 commands.
+Output lines start with the task's number and values.
 
 ## Values
 
@@ -709,8 +702,6 @@ The port is a free one from 12000 to 19999, with these exceptions:
 - A cluster job gets the _PORT_ of *--forward* if that is at least 1024 and free on its
   machine. Otherwise a message on its standard error names both ports. On your own
   machine, the forward itself occupies _PORT_.
-- A local run that has neither *{port}* nor an _ADDR_ gets _PORT_ itself, unless that is
-  0. Nothing is relayed, so connections do not wait and their user is not checked.
 - A service with *--port* gets that port.
 
 # RESOURCES
@@ -731,13 +722,12 @@ node. A job with several GPUs prefers a machine that has no faulty NVIDIA card.
 
 A GPU is _busy_ when programs outside *gpl* hold more than half of its memory. A job without
 *--gpu-share* does not take a busy GPU while the cluster has enough suitable ones that are
-free or held by jobs that will end. Otherwise, and in a local run, it starts there with a
+free or held by jobs that will end. Otherwise it starts there with a
 warning. Services and actors are not expected to end. Neither is a job while a job that it
 submitted, or a service that it uses, waits for a GPU. See *busy_gpus* in *gpl.toml*(5).
 
-A local run uses only the NVIDIA cards in a non-empty *CUDA_VISIBLE_DEVICES*, unless
-*devices* is set in *gpl.toml*(5). Indexes are those of nvidia-smi. It ignores a worker's
-drains.
+The private queue gives a job only the NVIDIA cards in a non-empty *CUDA_VISIBLE_DEVICES*, unless
+*devices* is set in *gpl.toml*(5). Indexes are those of nvidia-smi. It ignores a worker's drains.
 
 A job waits for a GPU that is faulty or drained, or whose driver does not respond, if the
 worker has seen that GPU work or offers it by name. A task whose GPU becomes unfit before
@@ -870,7 +860,7 @@ that ignore rules exclude is imported from the original package, but data files 
 If the command, or a shell script, Python script or makefile that it names, replaces PYTHONPATH or runs
 *python -I* or *-E*, the environment is uploaded instead, as for another machine. If it cannot be, or a package has
 ignored files, *gpl* warns that the job will see later edits. A Python process of the job puts the
-directory back when it replaces PYTHONPATH for a child, and warns if the child's command line drops it. A local run
+directory back when it replaces PYTHONPATH for a child, and warns if the child's command line drops it. A plain run
 starts at once, and imports the originals.
 
 If those sources were edited before the job starts, its PATH also gets stand-ins for the environment's Python
@@ -916,8 +906,8 @@ count too, such as *CC*, *CFLAGS*, *CMAKE_ARGS*, *CUDA_HOME*, *FORCE_CUDA* and *
 The tool then does not reuse the wheels that it compiled with other settings. An environment that no job uses can be evicted, and is built again.
 
 A build gets the worker's compiler settings, and its proxies unless they contain a login. If a GPU job has a
-package without a wheel, a change of those settings, or of nvcc or hipcc, causes a new build too. So does a change of the shell's
-settings for a local run. The tool gets a separate cache for the machine's settings, unless *UV_OFFLINE* or its own
+package without a wheel, a change of those settings, or of nvcc or hipcc, causes a new build too.
+The tool gets a separate cache for the machine's settings, unless *UV_OFFLINE* or its own
 variable for the cache is set. If it then cannot download the packages, the build warns and uses the usual cache.
 
 A build sees the machine's GPUs without holding one. With *hide_other_gpus*, it holds one of the job's GPUs if a
@@ -968,9 +958,12 @@ gets a warning. So it does if the upload is refused, or needs *--trust-project*.
 
 A job whose Python is a virtual environment or comes from _uv.lock_ may also have an active conda
 environment with Python. That one is uploaded in the same way if *--needs* names one of its programs,
-or if _COMMAND_ is the name of one that the virtual environment lacks. Otherwise gpl warns that it is not sent.
-No further environment is sent, such as conda's base, a stacked one, or one beside pixi's. gpl warns of
-each that is active, except the base. If _COMMAND_ or a program of *--needs* is from one, it warns even with *--quiet*.
+or if _COMMAND_ is the name of one that the virtual environment lacks.
+No further environment is sent, such as conda's base, a stacked one, or one beside pixi's.
+
+A cluster job that calls a program of an active environment which was not sent runs your original if its
+machine has that path. Otherwise it prints the program's name, and ends with SIGTERM. For conda's base, this
+covers only _COMMAND_ and the programs of *--needs*. With *--environment*, the job gets the worker's programs.
 
 In a transferred environment, the worker replaces the original path wherever the installer
 wrote it, in text and binary files. It misses a path that was written through a symbolic
@@ -1047,7 +1040,7 @@ message and exit code instead.
 
 A worker tests its runtimes in the background when it starts, and repeats a failed test at
 intervals of up to 5 minutes. Until the first result, a job with an image can be assigned
-to the worker, but does not start. A local run tests only if it has an image. No test needs
+to the worker, but does not start. No test needs
 an image or a network, and each command gets 30 seconds.
 
 apptainer
@@ -1068,7 +1061,7 @@ machine that also has other cards, name their kind with *--gpu*.
 
 - The daemon must run as root on the same machine. Docker Desktop, rootless Docker and a
   remote *DOCKER_HOST* are refused.
-- The command has the user and the groups of the worker or the local run, and no
+- The command has the user and the groups of the worker or the plain run, and no
   capabilities. The image's _/etc/passwd_ may not know that user.
 - The *gpl* binary is mounted as the container's process 1, so it must be the static build.
   The daemon must be able to reach it and the job's directory, which NFS with root_squash
@@ -1333,15 +1326,8 @@ If the local disk is full, *gpl run* waits up to 30 seconds for space to downloa
 files.
 
 *gpl run* lists the output files that it did not download, and *gpl-get*(1) fetches them.
-They are kept for at least a week. After that they are deleted, oldest first, while less
-than 10% of the file system is free. A run without output files leaves nothing behind.
 
-Before a local run exits, it syncs the files that it keeps and records their hashes.
-*gpl get* reports a file that has since been damaged or removed, and does not download it.
-If the run's *gpl* process was killed or its machine stopped, *gpl get* downloads the files
-with a warning that they may be incomplete.
-
-In a cluster, a task's files are hashed and synced to disk before its outcome is reported.
+A task's files are hashed and synced to disk before its outcome is reported.
 Those that *--out* names get a second copy on another machine, if 15% of its file system
 or 15 GiB stays free. Downloaded files remain stored. They and second copies are deleted
 early when less than 10% of the file system, and less than 10 GiB, is free.
@@ -1354,13 +1340,41 @@ limits; see *gpl-history*(1).
 
 # ENVIRONMENT OF A JOB
 
-A job does not inherit your environment. It receives these variables:
+A job inherits your variables, except PWD, OLDPWD, SHLVL, those that start with GPL\_, and those that
+gpl sets. A job of the private queue gets all others. A cluster job also lacks two kinds:
 
-PATH, LANG, VIRTUAL_ENV
-	In a local run, your values. For a cluster job, see CLUSTER JOBS and PYTHON.
+- Variables that describe your machine, your session or an enclosing job. These include PATH, HOME,
+  TERM, XDG\_\*, SSH\_\*, LD\_\*, CONDA\_\*, CUDA_HOME, HF_HOME, \*\_CACHE_DIR, proxies, network
+  interfaces, RANK and SLURM\_\*. The job keeps the entries of such a variable that lie in its
+  environment, or start with ./ or ../. A job with *--image* lacks this kind in the private queue too.
+- Credentials: a name with a part such as TOKEN, KEY or PASSWORD, a URL with a login, or a value in a
+  well-known token format. A number or a boolean is never one. *--dry-run*, *gpl status* and a failed
+  *gpl run* name them.
+
+To pass one of these, name it with *--secret* or *--env*. A worker's value replaces an inherited one
+only if that worker's *forward_env* names the variable. In any value, a path into the job's Python or
+conda environment is replaced by that of the worker's copy. The build of a locked environment in a
+cluster inherits nothing.
+
+Inherited values and those of *--env* are stored encrypted, outside the replicated log, for as long as
+the job's source. Together they are limited to 2 MiB.
+
+*accelerate launch* gets the file that *accelerate config* wrote on your machine, unless it has
+*--config_file* or runs in an image. The job's machines and GPUs replace those of the file.
+
+gpl sets these variables:
+
+PATH
+	Yours in the private queue. For a cluster job, see CLUSTER JOBS and PYTHON.
 
 HOME, USER, SHELL
-	From _/etc/passwd_, or from the environment if the user is not listed there.
+	Yours in the private queue. Otherwise from _/etc/passwd_, or from the worker's environment
+	if the user is not listed there.
+
+OMP_NUM_THREADS
+	Unless you have set it: the value of *--cpus*. Without that option, the machine's CPUs
+	divided by the number of the job's tasks or replicas that can run on it at once. Calls of
+	Python functions count as tasks of a large array. It is not set for a single task.
 
 TMPDIR
 	An empty private directory with mode 0700, which is removed when the job ends. One
@@ -1384,7 +1398,7 @@ GPL_CACHE_DIR
 	*gpl-data*(1). It is unset if the directory cannot be created.
 
 TORCHINDUCTOR_CACHE_DIR, TRITON_CACHE_DIR, CUPY_CACHE_DIR, CUDA_CACHE_PATH
-	Directories in that cache, unless *--env* or *forward_env* sets them. They replace an
+	Directories in that cache, unless the job inherits or sets them. They replace an
 	image's values. TRITON_CACHE_DIR is left unset if you pass TORCHINDUCTOR_CACHE_DIR or
 	TRITON_HOME. All are unset if the state directory is mounted with noexec, or its path
 	has white space, a quote or a backslash.
@@ -1422,10 +1436,10 @@ I_MPI_PIN
 	Set to 0 in the same case, for Intel MPI, unless the job has a variable that starts with that name.
 
 NCCL\_\*, RCCL\_\*, CUDA_MPS_PIPE_DIRECTORY, HSA_OVERRIDE_GFX_VERSION and other driver settings
-	The worker's values, or yours in a local run.
+	The worker's values, unless the job inherits yours.
 
 LD_LIBRARY_PATH
-	The directories of the worker's value, or of yours in a local run, that hold a GPU
+	The directories of the worker's value that hold a GPU
 	driver. They are appended to a value that the job sets.
 
 The job also receives the variables that match *forward_env* in *gpl.toml*(5), except
@@ -1446,13 +1460,36 @@ open, and every signal has its default disposition.
 The job runs with the umask of the process that submitted it, and so does a command that
 *gpl-exec*(1) starts in it. *gpl rerun --as-it-was* keeps the original job's umask.
 
+# STANDARD INPUT
+
+*gpl run* forwards a file, pipe or socket on its standard input to a single job, and
+consumes only what the job has read. A job that reads nothing leaves a *while read* loop its
+lines. To keep a job from reading, add *</dev/null*. Submitted jobs, arrays and multi-node
+jobs read end of file.
+
+Docker and Podman read ahead of their container, so a job with *--image* consumes input
+that it does not use. So does a job that a client on macOS sends to a cluster through a pipe.
+
+A restarted job receives the input again from the beginning. If it had read too much to
+replay (see LIMITS in *gpl*(1)), *gpl run* cancels it and exits with 125.
+
+If *gpl run* or its machine has been gone for 5 minutes, the input is cut off. A job that
+reads beyond that point gets one NUL byte, and is stopped with exit code 125. If the input
+was open but had no data, the job reads end of file instead.
+
 # JOB TERMINATION
 
 The parent process of the command is a small supervisor called the guard. All processes of
 the job are its descendants, including those that daemonize.
 
-When the command's main process exits, the remaining processes have 700 ms to finish.
-*gpl* waits longer, for up to 30 seconds in total, while any of these is true:
+If the command's main process exits with 0, *gpl* waits for the remaining processes while
+they work, and names them. They work if together they use over a tenth of a core, or if one
+of them has a GPU context. CPU time is averaged over the first half second, and then over 5
+seconds. A GPU context no longer counts after a minute below a hundredth of a core, so an
+idle server does not keep the job running.
+
+Otherwise the remaining processes have 700 ms to finish. *gpl* waits longer, for up to 30
+seconds in total, while any of these is true:
 
 - A process wrote something in the last 700 ms, and has a file open for writing or reads
   its standard input from a pipe.
@@ -1463,17 +1500,21 @@ When the command's main process exits, the remaining processes have 700 ms to fi
   rename the file and exit.
 
 The remaining processes then receive SIGTERM, and SIGKILL 300 ms later. A message on the
-job's standard error names them, and an output file that was still open. The exit code
-remains that of the command. An interrupt, a cancellation or the time limit ends the wait
-immediately.
+job's standard error names them, and an output file that was still open. An interrupt, a
+cancellation or the time limit ends the wait immediately.
+
+An exit code of 0 becomes 125 if the killed processes were working, or if they leave a file
+in the job's directory half written. That is any file that they had open for writing, except
+text that ends with a newline, a process's standard error, its empty standard output, an
+empty lock file, and a hidden file or one in a hidden directory.
 
 At the time limit, every process receives SIGTERM, and SIGKILL after *--grace*. They come 10
 seconds apart when the reader of the job's output closes the pipe, as in *gpl run ... | head*,
-and when a local run receives SIGHUP.
+and when a plain run receives SIGHUP.
 
-If the *gpl* process of a local run is killed, even with SIGKILL, the guard sends the job
-SIGTERM, and SIGKILL 2 seconds later. If the guard is killed, *gpl run* kills the
-remaining processes and exits with 125. If both are killed with SIGKILL at the same time,
+If the *gpl* process of a plain run is killed, even with SIGKILL, the guard sends the job
+SIGTERM, and SIGKILL 2 seconds later. If the guard is killed, its parent gpl-guard-host kills the
+remaining processes, and *gpl run* exits with 125. If those two are killed with SIGKILL at the same time,
 only the command's main process is certain to end. Its children may keep running.
 
 # JSON
@@ -1595,7 +1636,7 @@ ls *.wav | gpl run --each-line - --out '*.mp3' -- ./encode.sh
 Use a job in a pipeline:
 
 ```
-zcat access.log.gz | gpl run --stdin -- awk '{ print $1 }' | sort | uniq -c
+zcat access.log.gz | gpl run -- awk '{ print $1 }' | sort | uniq -c
 ```
 
 # SEE ALSO

@@ -81,7 +81,7 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 	*weeks*, or a date, a time of day or both. Dates are _YYYY-MM-DD_, _MM/DD_[/_YY_],
 	_MMDD_[_YY_], *today* and *tomorrow*. Times are _HH:MM_[:_SS_] [*AM*|*PM*], *midnight*,
 	*elevenses*, *noon*, *fika* and *teatime*, in your time zone. The leader's clock decides
-	when the time has come. *gpl rerun* keeps the original time. Needs a cluster.
+	when the time has come. *gpl rerun* keeps the original time.
 
 *--exclusive*
 	Each node or array task waits for an empty machine and gets all CPUs that it offers.
@@ -95,7 +95,7 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 *--exclude*, *--nodelist*
 	The machines to avoid, or to choose from: a list such as _n[01-03,7],login_, or a path
 	with a slash to a file that holds one. The expanded names may take 16 KiB. An invalid
-	list is an error. An unknown name in *--exclude* causes a warning. *--on* and a local run
+	list is an error. An unknown name in *--exclude* causes a warning. *--on* and a plain run
 	override both options.
 
 	*--nodelist* applies only under *gpl-slurm*(1). It must name at least *--nodes*
@@ -113,8 +113,8 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 	file, both appear on standard output. The error file also records a SIGTERM.
 
 	The tasks of an array cannot share a file in the job's directory without *--no-stage*.
-	If a name has no %a or %j, \_%a is added before its extension. Local runs and cluster
-	jobs are numbered separately, so one can replace the other's _slurm-1.out_.
+	If a name has no %a or %j, \_%a is added before its extension. The private queue and a cluster
+	number their jobs separately, so one can replace the other's _slurm-1.out_.
 
 	Under *gpl-slurm*(1), names are never changed, and absolute directories are created
 	too. A job that cannot open or write a file fails with exit code 1. A requeued job appends.
@@ -135,16 +135,12 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 *--export*
 	For *sbatch*, see JOBS in *gpl-slurm*(1) instead.
 
-	*ALL* passes all your variables, *NONE* passes none, and _NAME_[=_VALUE_] passes one.
-	Without this option, the variables that the script mentions as $_NAME_ are passed, but
-	not those that only a program reads. *gpl* also searches the first 64 KiB of up to 100
-	shell files that the script sources or runs by a relative path. One line at submission
-	reports the variables that are left out. Any *--export* silences it.
+	Without this option, the script inherits your variables like any job; see *gpl-run*(1).
+	*ALL* also passes your credentials. Without *ALL*, the script gets only the variables
+	that the list names as _NAME_[=_VALUE_], and none with *NONE*.
 
-	Variables that describe your machine, such as PATH, HOME and LD_LIBRARY_PATH, are passed
-	only if the option names them. A variable is passed as with *--secret* if its name has a
-	part such as TOKEN, KEY or PASSWORD, or if its value is a URL with a login. All other
-	values are stored with the job. A job with secrets cannot be rerun with *--as-it-was*.
+	A credential that is copied from your environment is passed as with *--secret*. A job
+	with secrets cannot be rerun with *--as-it-was*.
 
 Options for a site's policy, placement or tuning are skipped, and listed in one message.
 They include *--partition*, *--account*, *--qos*, *--constraint* and *--mail-type*. Any
@@ -242,19 +238,17 @@ In an MPI step it goes to *mpirun*, which passes USR1 and USR2 on.
 
 # MODULES AND PYTHON ENVIRONMENTS
 
-A shell continues after a failed *module load*, *conda activate* or *source*, and then runs the
-wrong programs. *gpl* therefore looks for these lines at submission, in the script and in the
-files that *--export* searches, and warns with the change to make. It judges by the submitting
-machine, and does not check the names of modules or conda environments.
+A shell continues after a failed *module load*, *conda activate* or activation of a virtual
+environment, and then runs the wrong programs. *gpl* therefore warns of these lines in a job that runs
+in a copy of your directory.
 
 Under the *sbatch* of *gpl-slurm*(1), the lines work as in Slurm: a bash script inherits
-*module*, and *conda activate* needs conda's shell hook. Under *gpl run* and *gpl submit*, the
+*module*, and *conda activate* needs conda's shell hook. Under *gpl run* and *gpl submit* in a cluster, the
 script must initialize *module* itself, and the job's copy contains no virtual environment.
 Activate it before you submit, or pass *--environment*.
 
 *gpl* also warns if a script cuts the node list at fixed positions. Under *gpl run* and
-*gpl submit*, it warns if a script on several nodes stores its host name, or if a script needs
-your TERM, LD_LIBRARY_PATH or MODULEPATH.
+*gpl submit*, it warns if a script on several nodes stores its host name.
 
 # SRUN
 

@@ -138,9 +138,12 @@ administrators see them. They last as long as the job's record; see *gpl-history
 	Each *--data* and *--worker-data*, with the size and hash of what was uploaded.
 
 *variable*
-	Each variable, except secrets. The value is "(hidden)" in another user's job, if the
-	name looks like that of a credential (as HF_TOKEN does), or if the value is a URL with a
-	login. Pass credentials with *--secret* rather than relying on this.
+	Each variable that was given, except secrets. Inherited ones are not listed. The value is
+	"(hidden)" in another user's job and for a credential. It is "(unavailable)" if the job's
+	source was deleted, or its holders are unreachable.
+
+*withheld*
+	The credentials that the job did not inherit.
 
 *hardware*
 	The GPU models and driver version when each attempt started. Up to 1,024 different
@@ -190,7 +193,6 @@ number of nodes per task.
   another job shares the card.
 - Python calls share an interpreter, so a call's CPU figures cover only the time from its
   first sample to its last.
-- Runs without a cluster are not sampled.
 - A job that ends while its worker is stopped has only the samples taken before.
 
 Measurements stay on the machine that took them, and are unknown while it is unreachable.
@@ -251,6 +253,9 @@ that exceeds 2 MiB or does not arrive within a second.
 	Print only job numbers, one per line. Without *--all* and _JOB_, these are the active
 	jobs. With a filter, print one argument that other commands accept, such as
 	*3-5,9,14.17*, or nothing if no job matches.
+
+*--local*
+	Use the private queue of this machine, not a cluster.
 
 *--peers* _HOST_[:_PORT_],...
 	Connect to these peers. See *gpl-run*(1).

@@ -29,10 +29,10 @@ shows temperature and power. A shared card has a row for each job, with its rese
 or its MIG slice. *unreserved, but busy* is a card at 10% or more that no job holds. The
 table of peers shows reservations, not measurements.
 
-A card that a local run or another cluster on the machine has held for 2 seconds shows that
+A card that a private queue or another cluster on the machine has held for 2 seconds shows that
 holder, such as "job 38 of ana in another cluster". Jobs are scheduled around it.
 Clusters that have jobs for the same card take turns, of one job or 10
-seconds. A local run gets a turn too. Cards are not collected for a job that needs several. Overlapping shares do not give
+seconds. Cards are not collected for a job that needs several. Overlapping shares do not give
 way, and neither does a Python interpreter that keeps getting calls.
 
 *busy* is a card of which programs outside gpl hold more than half the memory. *faulty*,
@@ -98,6 +98,9 @@ reason.
 
 *--everyone*
 	Make *last* and *all* include other users' jobs. At most 100 jobs can be selected.
+
+*--local*
+	Use the private queue of this machine, not a cluster.
 
 *--peers* _HOST_[:_PORT_],...
 	Connect to these peers. See *gpl-run*(1).

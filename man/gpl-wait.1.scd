@@ -36,6 +36,9 @@ for a leader. That time counts towards *--timeout*, but it is given at least 3 s
 *--quiet*
 	Print only errors.
 
+*--local*
+	Use the private queue of this machine, not a cluster.
+
 *--peers* _HOST_[:_PORT_],...
 	Connect through these peers. See *--peers* in *gpl-run*(1).
 

@@ -211,7 +211,8 @@ like any damaged snapshot.
 The state includes each person's quota and usage, in parts of at
 most 64 people. A part also has up to 256 daily totals, each (day, person,
 gpu ms, cpu ms, gpu time). Peers' records include their access rules, and jobs' records
-their job oversight; see *gpl-protocol*(7).
+their job oversight. The record of an imported job also has the offset that was added to the
+numbers of its assignments. See *gpl-protocol*(7).
 
 # COMPACTION
 

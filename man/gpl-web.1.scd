@@ -59,6 +59,9 @@ needs an ssh tunnel to that port.
 *--quiet*
 	Print only the URL and errors.
 
+*--local*
+	Use the private queue of this machine, not a cluster.
+
 *--peers* _HOST_[:_PORT_],...
 	Connect through these peers, or through *ssh://*[_USER_@]_HOST_. See *gpl*(1).
 

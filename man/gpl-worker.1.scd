@@ -94,7 +94,7 @@ the worker has forgotten the missing card and no job uses a GPU. Other renumbere
 get no new tasks until no job uses a GPU, and then take the driver's numbers.
 
 A card is _busy_ when programs outside *gpl* hold more than half of its memory; see
-*busy_gpus* in *gpl.toml*(5). The memory of jobs, warm interpreters and local runs never
+*busy_gpus* in *gpl.toml*(5). The memory of jobs, warm interpreters and private queues never
 counts, whoever started them. While one of these has the card, further outside use is
 noticed only if the driver lists its processes, which it may not do in a container or in
 WSL. There, a card that stays full for two samples while commands of under a second follow
@@ -137,7 +137,6 @@ large machine can take tens of seconds to start for each program.
 This section applies to a worker with *hide_other_gpus*; see *gpl.toml*(5). Other cards
 are hidden if all of these hold:
 
-- The job runs under a worker. A local run is not restricted.
 - The worker can create a mount namespace. Unless it is root, this needs unprivileged user
   namespaces, which Ubuntu 24.04 and most containers deny.
 - The driver reports the device node of the job's own card. WSL2 has no node for each
@@ -248,7 +247,7 @@ machine's queue replaces those of the others, which keep their identities, logs 
   again.
 
 The queue lacks the jobs that were submitted after the backup, and their numbers can be used again.
-If they have ended, their unfetched output files become local runs on the machines that store them;
+If they have ended, their unfetched output files go to the private queues of the machines that store them;
 see *gpl-history*(1).
 
 The worker, *gpl status* and *gpl doctor* warn for a day that revocations and key rotations must be
@@ -491,11 +490,11 @@ of memory, the kernel kills jobs before the worker.
 Under cgroup v2, a job cannot exceed the limit, and does not swap. Its CPU weight is 100
 for each of its *--cpus*, up to 10,000. Sampling counts
 anonymous, shared and swapped memory. It misses files in _/dev/shm_ that no process has
-mapped. Each *gpl exec* command gets the task's limits separately. Local runs and conda
+mapped. Each *gpl exec* command gets the task's limits separately. Conda
 activation scripts have no limits. A job's oom_score_adj is 500 above the worker's, within
 500 to 1000.
 
-A job inherits the resource limits of its worker, or of your shell in a local run, with
+A job inherits the resource limits of its worker, or of your shell in a plain run, with
 two changes:
 
 - The soft limit on locked memory is raised to the hard limit.

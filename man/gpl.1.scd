@@ -16,8 +16,8 @@ gpl - peer-to-peer job runner for GPU machines
 there, and returns its output, result files and exit code. A job is a command in any
 language, or a Python function.
 
-Without a cluster, the *gpl* process runs the job itself. This is a _local run_, and it
-needs no configuration and no daemon. Work that needs a queue starts one; see PRIVATE QUEUE.
+Without a cluster, jobs run on this machine, in a queue that needs no configuration; see
+PRIVATE QUEUE.
 
 *gpl worker* starts a _peer_, the daemon that makes a machine a member of a cluster. In a
 cluster, jobs are queued and are identified by number. They survive the exit of the client
@@ -121,7 +121,7 @@ command, each on one screen. *--help* lists all of them. *gpl help* _COMMAND_ is
 	Delete the output files of ended jobs. See *gpl-forget*(1).
 
 *history*
-	List local runs that have output files. See *gpl-history*(1).
+	List the ended jobs of the private queue. See *gpl-history*(1).
 
 *data*
 	List, pin or remove cached job inputs. See *gpl-data*(1).
@@ -216,7 +216,7 @@ _NAME_
 	the newest one. If several have not ended, the command prints them and does nothing.
 	*gpl forget* does the same for several ended jobs. A glob such as 'sweep-\*' selects every
 	match. _NAME_._TASK_ and lists such as *base,sweep.3* work as with numbers. *gpl get*
-	accepts names only in its first argument. Without a cluster, a name can mean a local run.
+	accepts names only in its first argument.
 	For the name of a service, see *gpl-serve*(1).
 
 # UNITS
@@ -297,7 +297,7 @@ table has at most 4,096 columns. JSON has at most 64 levels, and keys of 1,024 b
 	Signal N killed the command: 137 for SIGKILL, 143 for SIGTERM.
 
 *129*
-	*gpl* received SIGHUP. A local run was terminated; a cluster job keeps running.
+	*gpl* received SIGHUP. A plain run was terminated; any other job keeps running.
 
 *130*
 	The job was cancelled, for example by a second SIGINT (Ctrl-C).
@@ -325,16 +325,14 @@ exceptions.
 The job's standard output and standard error are copied byte for byte to those of *gpl*. A
 slow reader blocks the job, as on any pipe. If a write fails for a reason other than a
 closed pipe, such as a full disk, the job continues and *gpl* prints a warning. The
-output of a cluster job remains available to *gpl logs*. For a local run, the rest is
-saved for *gpl get* as _job-N.stdout_ or _job-N.stderr_. The exit code is still the
-command's.
+output remains available to *gpl logs*, and an exit code of 0 becomes 125.
 
 The messages of *gpl* go to standard error and start with "gpl: ". A successful run prints
 none, except for a list of the output files that were not downloaded. *--quiet* suppresses
 all messages except errors.
 
-The job's standard input is empty unless you pass *--stdin*. A *gpl run* inside a shell
-loop therefore does not consume the loop's input.
+*gpl run* forwards a pipe or file on standard input, and consumes only what the job reads. See
+STANDARD INPUT in *gpl-run*(1).
 
 On a terminal, tables fit its width. Text wraps between words, commands keep the arguments
 in which they differ, and further columns continue below. Output to a pipe has every column,
@@ -350,19 +348,19 @@ SIGINT
 	is 130.
 
 SIGQUIT
-	Ctrl-\\ detaches from a cluster job, and the exit code is 131. A local run cannot be
+	Ctrl-\\ detaches from the job, and the exit code is 131. A plain run cannot be
 	detached, and *gpl* prints a message instead.
 
 SIGTERM, SIGUSR1, SIGUSR2
 	Forwarded to the job's process group.
 
 SIGHUP
-	*gpl* exits with 129. A cluster job keeps running. A local run receives SIGTERM, then
-	SIGKILL after 10 seconds. Under *nohup*(1) the signal is ignored.
+	*gpl* exits with 129. A plain run is cancelled, and any other job keeps running.
+	Under *nohup*(1) the signal is ignored.
 
 SIGKILL
-	A cluster job keeps running. The guard of a local run sends it SIGTERM, then SIGKILL
-	after 2 seconds. Its output files are kept for *gpl get*.
+	The guard of a plain run sends it SIGTERM, then SIGKILL after 2 seconds. Its output
+	files are kept for *gpl get*. Any other job keeps running.
 
 A signal that was ignored when *gpl* started stays ignored. If a signal arrives during
 staging, *gpl run* cleans up and exits with 128+N.
@@ -410,8 +408,8 @@ Durations
 	36,500 days.
 
 Wait for background processes after the command has exited
-	700 ms, or 30 seconds for processes that are still writing; see JOB TERMINATION in
-	*gpl-run*(1).
+	700 ms, or 30 seconds for processes that are still writing. There is no limit for those
+	that compute; see JOB TERMINATION in *gpl-run*(1).
 
 ## Arrays and functions
 
@@ -434,7 +432,7 @@ Input of *--grid-file*
 Input of *gpl map*
 	Less than 1 GiB.
 
-Value captured by a Python function that is sent as source
+Value captured by a Python function that is sent as source, or the changed globals of a call
 	64 MiB.
 
 Python package from outside the job's directory
@@ -512,7 +510,7 @@ Line length in tagged output
 
 ## Other input
 
-Standard input (*--stdin*) that is replayed to a restarted job
+Standard input that is replayed to a restarted job
 	16 MiB.
 
 Concurrent *gpl exec* commands
@@ -529,12 +527,17 @@ Input line of *gpl match --stdin*
 
 # PRIVATE QUEUE
 
-If no cluster is configured or found, these start a peer that only you can use: *gpl
-submit*, *serve*, *dev*, *top* and *web*, *sbatch*, Python's *spawn*, and any run or call
-with an option that needs a cluster. A project's defaults never start it, and all other
-runs and calls stay local. Where these pages say that something needs a cluster, the private
-queue is enough, except for *--nodes* above 1, members and pools. *--after*, *--service* and
-*--data* _JOB_:_PATH_ use the queue, but do not create it.
+If no cluster is configured or found, or with *--local*, jobs go to a peer that only you can
+use. The first command that needs it starts it. It has everything that a cluster has, except
+*--nodes* above 1, members and pools. *L3* names its job 3, also while you use a cluster.
+
+A _plain run_ is a *gpl run* of one task there, for which you give no option that concerns
+queueing: *--after*, *--allow-pending*, *--assign-ahead*, *--checkpoint*, *--notify*, *--on-loss*,
+*--preemptible*, *--priority*, *--retries*, *--service* or *--data* _JOB_:_PATH_. A project's
+defaults apply, but do not count. A plain run inherits the groups, limits, cgroup, affinity
+and standard input of *gpl run*, and ends with it. It waits only for the CPUs that it requests, and
+ignores the limits that _gpl.toml_ sets on lending. It gets a user namespace only for
+*--same-path* and *hide_other_gpus*.
 
 On Linux, the peer's process is named gpl-queue. It opens no TCP port and creates no key file. It offers what *gpl.toml*(5) says, and
 exits after *queue_idle_time* without a client or an unfinished job. Its history stays, and any
@@ -543,24 +546,24 @@ first such command. The process gpl-queue-watch restarts a peer that crashes, un
 each lasted less than a minute. SIGTERM to either process stops the queue until that command. *gpl leave* deletes the queue. If you have a cluster, that needs
 GPL_PEERS=private://.
 
-A job gets PATH, LANG, VIRTUAL_ENV and the GPU driver's settings from the shell that submits or
-reruns it, up to 32 KiB. It gets only cards in that shell's CUDA_VISIBLE_DEVICES, unless that is empty or
-_gpl.toml_ lists the devices. Resource limits and the Python environments that *--framework*
-searches are those of the shell that started the peer.
+A job gets only cards in the CUDA_VISIBLE_DEVICES of the shell that submits or reruns it, unless that is empty or
+_gpl.toml_ lists the devices. The Python environments that *--framework* searches are those of the
+shell that started the peer. So are the resource limits, except in a plain run.
 
-Jobs and local runs share one sequence of numbers. In *gpl get*, *ls*, *compare* and
-*forget*, a number, a name, *last* and *all* cover both. Other commands see only the queue,
-and warn if a later local run is the better match. *--data*, *--after*, *gpl rerun* and
-*gpl cancel* refuse in that case. A local run that kept no files does not count for *last* in
-the first four commands, which then warn.
+If systemd would kill the peer when you log out, a submission says so.
 
-No private queue is created inside a job, in a Slurm allocation, where *sbatch --version*
-succeeds or takes over 2 seconds, on a machine with a system worker, or while you have a
-key, a membership or *peers*.
+No peer stays behind inside a job, in a Slurm allocation, or where *sbatch --version* succeeds
+or takes over 2 seconds. *gpl run* and calls then get a _child peer_, which ends with them, so their
+jobs cannot be detached. Other commands find those jobs once that peer has ended. Work that would outlive
+its command, such as that of *gpl submit*, is refused. A child peer is also used if the running peer has other
+namespaces, CPU affinity, version or _gpl.toml_ than the command.
+
+While you have a key, a membership or *peers*, or if the system worker denies you access, *gpl submit*
+uses the private queue only with *--local*.
 
 *gpl worker* turns the queue into an ordinary cluster, also while jobs run. Unfinished jobs
 keep the settings of their shells on every machine. A cluster that you
-configure later takes precedence, and *--peers private://* still reaches the queue. Before this
+configure later takes precedence, and *--local* still reaches the queue, as does *--peers private://* in every command. Before this
 machine becomes a peer of another cluster, the queue's jobs must have ended. Its data then
 moves to _private/_ in the state directory, and stays private. To remove it, delete that directory.
 
@@ -761,7 +764,7 @@ Forwarded ports
 
 Background processes
 	Only writes that change a file's size count as activity. Open files with control
-	characters in their names are not recognized.
+	characters in their names are not recognized, and neither is the use of a GPU.
 
 Measurements
 	Shared memory counts once for each process, CPU time has whole seconds and omits ended
@@ -946,11 +949,13 @@ _~/.local/state/gpl/MACHINE/_
 	file _machine_ in it. *gpl-worker*(1) lists the files of a worker.
 
 _~/.local/state/gpl/MACHINE/jobs/_
-	Local runs, in one numbered directory each. A run without output files has no
-	directory.
+	The counter of job numbers, and ended jobs that the private queue has yet to import.
+
+_~/.local/state/gpl/MACHINE/scratch/_
+	The state of child peers, until the private queue has imported their jobs.
 
 _~/.local/state/gpl/MACHINE/last-crash_
-	The report of the latest crash of the peer, the keeper, a local run or one of their
+	The report of the latest crash of the peer, the keeper or one of their
 	helpers, with at most 48 frames. A stack overflow is reported only on the main
 	thread. See *gpl-doctor*(1).
 

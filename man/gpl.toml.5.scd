@@ -24,18 +24,18 @@ line and the closest known key. For size limits, see LIMITS in *gpl*(1).
 
 *notify* = "_COMMAND_"
 	The default of *--notify* for *gpl run*, *gpl submit* and *gpl serve*. It does not apply
-	to function calls or to runs without a cluster. Default: none.
+	to function calls or to plain runs. Default: none.
 
 *same_path* = *true*|*false*, *no_project_files* = *true*|*false*
 	The defaults of *--same-path* and *--no-project-files*, except in a home or root
 	directory. *--no-default* turns them off. Default: false.
 
 *forward_env* = [_GLOB_, ...]
-	Variables to copy from the submitter's environment to every job. \* matches any
+	Variables to copy to every job as with *--env*, even if it would not inherit them. \* matches any
 	characters, ? matches one, [a-z] one of a set, and a glob must match the whole name. SLURM\_\*, OMPI\_\*
 	and PMI\_\* are never forwarded, because a launcher in the job would mistake them for
 	its own batch system's. Use *--env* to set those. A worker also passes its own matching
-	variables to every job that it runs. Default: none.
+	variables to every job that it runs, in place of inherited values. Default: none.
 
 *environments* = [_DIR_, ...]
 	Python environments to use in addition to those found automatically. Default: none.
@@ -46,7 +46,7 @@ line and the closest known key. For size limits, see LIMITS in *gpl*(1).
 
 *container_runtimes* = [_NAME_, ...]
 	The runtimes that *--image* may use on this machine, the preferred one first: "apptainer",
-	"singularity", "podman" or "docker". By default, a local run may use all four in that
+	"singularity", "podman" or "docker". By default, the private queue may use all four in that
 	order, and a worker the first three. The system worker never uses Docker. See CONTAINERS
 	in *gpl-run*(1).
 
@@ -59,7 +59,7 @@ line and the closest known key. For size limits, see LIMITS in *gpl*(1).
 	Whether a job that needs whole GPUs takes one of this worker's on which programs outside
 	*gpl* hold more than half of the memory. With "auto", it does so only if no other GPU
 	will become free; see RESOURCES in *gpl-run*(1). With "wait" it never does, and with
-	"use" it does whenever no other is free. Local runs ignore this key. Default: "auto".
+	"use" it does whenever no other is free. Default: "auto".
 
 *gpu_idle_after* = "_DUR_"
 	How long a held GPU must stay at 2% utilization or less to be flagged as idle.
@@ -74,7 +74,7 @@ line and the closest known key. For size limits, see LIMITS in *gpl*(1).
 	Whether this worker's jobs are kept from opening the device nodes of GPUs that they
 	were not given. A job's own GPUs are then numbered from 0. This needs a mount
 	namespace; without one, the worker logs a warning and jobs run unrestricted. It does
-	not apply to local runs, MIG slices or shared GPUs. A change takes effect when the
+	not apply to MIG slices or shared GPUs. A change takes effect when the
 	keeper next starts. See GPUS in *gpl-worker*(1). Default: true for the system worker,
 	and otherwise false.
 

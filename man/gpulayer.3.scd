@@ -35,9 +35,13 @@ the current directory, the script's directory is copied instead. The call uses t
 interpreter's environment, or the worker's Python if the caller is the system Python.
 Anything the function prints goes to the caller's standard error.
 
-Without a cluster, calls run on this machine. The results of a map then arrive at its end,
-and *submit* blocks while every CPU is running a call. *spawn*, and keywords that need a
-cluster, use a private queue instead; see *gpl*(1).
+Without a cluster, or with _local_=True, calls are jobs of the private queue; see *gpl*(1). Each
+takes one CPU by default, except for actors, streams, and a *remote* while no other call is open. Where the
+queue ends with the program, as in a Slurm allocation, the _job_ attributes are None.
+
+Calls that are not spawned end with their program. If *gpl* is killed with it, as in a container,
+the peer cancels them: after 2 seconds on its own machine, and otherwise after 5 minutes. A
+connection that only times out cancels nothing, unless it is through ssh.
 
 A remote function can make remote calls; see NESTED CALLS. It has no terminal, so to debug it, call
 it directly in a script that runs under *gpl run -t*. Calls can be made from threads, and from the
@@ -60,8 +64,7 @@ downloaded, the call raises *Error*. In a map, the last result does.
 	stops it only if it has not been sent or the job has no other pending call. A job has
 	up to 4,096 calls, and up to 16 tasks unless _timeout_ or _retries_ gives each call its
 	own. Results always go to the caller. A call still gets its own job if it has _out_, _checkpoint_, a
-	Future or an argument of 64 KiB or more, if another call makes it, or if there is no
-	cluster.
+	Future or an argument of 64 KiB or more, or if another call makes it.
 
 	Calls that take up to 50 ms on average wait on a worker, and return to the queue if it
 	fails. Such a call can be listed as queued for about 200 ms after it has started. This does
@@ -127,8 +130,7 @@ f.*options*(options)
 *job*(id, peers=None)
 	Look up a job by number or name. The handle has the attribute _id_ and the methods
 	*result*() (see SPAWNED CALLS), *status*(), *wait*(), *logs*(stream), *cancel*() and
-	*get*(patterns), which warns if it renames a local file. A local run that *gpl-leave*(1) has kept, such as "L3", supports only
-	*get* and *result*(trust=True).
+	*get*(patterns), which warns if it renames a local file. "L3" is job 3 of the private queue.
 
 *serve*(command, name=NAME, local_port=0, keep=False, options)
 	A context manager that starts or updates a service, waits until it is ready, forwards
@@ -154,7 +156,7 @@ f.*options*(options)
 
 *spawn* returns once the cluster has committed the job and has its files and arguments. It
 waits for futures among the arguments, uploads their values, and raises their exceptions.
-It raises *Error* without a cluster or a private queue, and with _stream_ or _no_stage_.
+It raises *Error* where no private queue can stay and there is no cluster, and with _stream_ or _no_stage_.
 _coalesce_ has no effect. The function's printed output stays in its
 log, and _out_ files stay in the cluster until *get*().
 
@@ -239,8 +241,7 @@ process that created it, and cannot be an argument.
 When an instance dies, the calls that were sent to it raise *ActorError* and are not
 repeated. Only the inputs of a *map* are sent again, to another replica or to the rebuilt
 one. An input that is running when a replica is lost gets three attempts in all. A
-restart waits for the pause of *--retries*, and uses the original files; without a cluster,
-it uses the current ones.
+restart waits for the pause of *--retries*, and uses the original files.
 
 A lost connection is opened again, and calls continue where they stopped. With several
 replicas, the inputs of a *map* that were on the unreachable one also go to the others, and
@@ -252,8 +253,7 @@ An actor opens no network port. It listens on a Unix socket in a private directo
 An actor keeps its copy of your files, whatever you edit afterwards. An exception in a
 method does not end it. After Ctrl-C in a call, the method keeps running and later calls
 wait for it; the queued calls of that *map* are cancelled. To call the object itself, such
-as a torch module, use *handle.\_\_call\_\_.remote(x)*. Without a cluster, the actor runs
-in a process on your machine.
+as a torch module, use *handle.\_\_call\_\_.remote(x)*.
 
 Async methods share one event loop, on the thread of the constructor. The loop pauses
 during the constructor and, with a _concurrency_ of 1, during plain methods. Such code can
@@ -298,7 +298,7 @@ functions in turn, the cluster needs room for all their jobs.
 A Future of this package can appear anywhere in the arguments of a call, which receives its
 value. The call's files are those of the moment of submission, but it gets its job when all
 its futures are done. If one has failed or was cancelled, the call fails with that
-exception. Without a cluster, *submit* waits for the futures.
+exception.
 
 The result of a function's *submit* stays on its worker if it has 1 MiB or more, and that
 worker is another machine. *result*() or *exception*() downloads it, and reports *Error* if
@@ -332,8 +332,7 @@ has ended, but not an actor or a generator.
 
 Each call of a *map* has its own checkpoint, so _chunksize_ has no effect, and the limit is
 1,000 calls. Each call starts a new interpreter. Exceptions are raised when the job has ended.
-The option needs a cluster, and is never taken from the
-project's defaults.
+The option is never taken from the project's defaults.
 
 # NESTED CALLS
 
@@ -356,7 +355,7 @@ wait, request GPUs only for the inner function.
 
 A machine with the
 role worker refuses nested calls. The jobs of an ephemeral worker do not find its peer, so
-their calls run as they would from a shell on that machine, usually without a cluster.
+their calls run as they would from a shell on that machine, usually in a private queue.
 
 # INTERRUPTS
 
@@ -371,8 +370,7 @@ signal handler takes precedence. These signals end an actor at once.
 Values are serialized with pickle. Functions and classes are sent in the first
 of these ways that applies:
 
-. By name. The worker imports the script again, as multiprocessing does, so globals have
-  the values that they get at import time.
+. By name. The worker imports the script again, as multiprocessing does; see GLOBALS.
 . As source, together with the values that they refer to. This applies to lambdas, nested
   functions, and definitions in notebooks or in a script's main block. A captured value that is too large (see LIMITS
   in *gpl*(1)) is rejected; pass it as an argument instead.
@@ -391,6 +389,33 @@ Arguments of 1 MiB or more are not uploaded if your own worker on this machine c
 the call at once, or is the only one that can run it. The call then runs on that worker,
 maps them into memory, and cannot be repeated with *gpl rerun*. Results of that size return
 the same way.
+
+# GLOBALS
+
+The worker imports the script and its modules, so a global has the value that the worker's import
+gives it. If the program has changed a global since then, a call that refers to it gets the
+caller's value instead. "Since then" starts at the script's last main guard, or at the end of the
+import of a module. This covers modules that are not installed, and the attributes of their classes.
+
+A call refers to the globals that are named in its function, and in the functions and classes that
+it or its arguments use. A name that is computed, as for eval, does not count. An actor gets the
+values of the moment of its creation. A call's own changes never return to the caller.
+
+A change is an assignment, or a change in place of plain data: a list, dict, set or deque, a numpy
+array, a tensor, a dataclass, a pydantic model, a Namespace, or an instance of a class that has only
+the project's classes as bases. Changes inside other objects are not seen, such as those of a torch
+module, a DataFrame or a random generator. Pass these as arguments.
+
+A changed global is sent with each later job. If it cannot be serialized, or the changed globals
+exceed 64 MiB, the call raises *SerializationError*.
+
+Values of up to 1 MiB are compared at each call. A larger one is compared at its first call, and
+then for at most 5% of the time. A change in place that keeps its length can therefore be missed by
+calls in quick succession; assign a new value instead. Only the first 1 GiB or 100,000 objects count.
+
+Import gpulayer before the main guard, and before you change a module. Otherwise,
+earlier changes are found only from the source: those of literals, assignments
+under the guard, and the script's names in *global* statements.
 
 # MODULES
 
@@ -433,14 +458,14 @@ its cause, which names the job. The package also defines:
 # INTERPRETERS
 
 A worker keeps an idle interpreter for five minutes, with its imports and global
-variables. It reuses the interpreter only for calls with the same submitter, directory,
-script, Python, environment variables and devices.
+variables. It reuses the interpreter only for calls of the same run of a program, with the same
+Python, environment variables and devices. Nested calls belong to the outer call's program. The
+*gpl call* and *gpl map* commands for one file count as one program.
 
 Each call sees its own copy of the files. The interpreter restarts, and prints the reason,
-if a module that it has loaded differs in that copy. A file or directory of the job that was
-read during an import counts as part of the module, unless compiled code such as h5py read
-it. A file that was read during a call does not count, so a value cached from it stays as it
-is; pass a version as an argument to reload it. Changes to a memory-mapped input, such as a
+if that copy differs in a module that it has loaded, a file that it has read, or a directory that
+an import has listed. Files that only compiled code has opened, as h5py and safetensors do, are not
+seen; open such a file once with *open*. Changes to a memory-mapped input, such as a
 numpy.memmap, can be missed. Flush it and call os.utime(path) before each call.
 
 Changes that a call makes to the environment variables apply to later calls of the same
@@ -530,7 +555,7 @@ this launcher.
 
 The launcher is for Hydra 1.3. The sweeper receives each return value. A failed run fails the
 command after the other runs of its batch have ended, and Ctrl-C cancels the unfinished ones.
-*${oc.env:NAME}* is resolved on the worker, so pass the variable with *hydra.launcher.env=[NAME]*. Add
+*${oc.env:NAME}* is resolved on the worker, so pass a credential with *hydra.launcher.secrets=[NAME]*. Add
 _multirun/_ to _.gitignore_, or later jobs upload it.
 
 # ENVIRONMENT

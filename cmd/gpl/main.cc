@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "commands.h"
+#include "gpl/cli/job_groups.h"
 #include "gpl/client/current_queue.h"
 #include "gpl/config/private_queue.h"
 #include "gpl/core/text.h"
@@ -172,8 +173,6 @@ client::JobScope scope_of(const Command& command, const ParsedOptions& options) 
   client::JobScope scope;
   scope.everyone = options.has("everyone");
   scope.active = command.needs == Needs::active_jobs;
-  if (&command == &cancel_command || &command == &rerun_command)
-    scope.on_later_run = client::JobScope::OnLaterRun::refuse;
   scope.details = command.needs == Needs::job || command.needs == Needs::jobs;
   return scope;
 }
@@ -273,6 +272,13 @@ int run(const Command& command, const std::vector<std::string>& words, unsigned 
   if (command.fault != nullptr)
     if (const std::string fault = command.fault(options.value()); !fault.empty())
       return usage_error(name, fault + help_hint(name));
+  if (command.takes == Takes::job || command.takes == Takes::job_and_command) {
+    const std::vector<std::string>& rest = options.value().rest;
+    const bool takes_one = command.takes == Takes::job_and_command || &command == &forward_command;
+    route_to_private_queue(options.value(), {rest.begin(), takes_one && !rest.empty()
+                                                               ? rest.begin() + 1
+                                                               : std::ranges::find(rest, "--")});
+  }
   const client::Voice voice(options.value().has("quiet"));
   Call call{std::move(options).value(), closed_stdio, voice, nullptr, {}};
   return command.needs == Needs::nothing ? command.run(call) : run_in_cluster(command, call);

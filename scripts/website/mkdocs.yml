@@ -65,6 +65,7 @@ nav:
       - docs/internals/networking.md
       - docs/internals/encryption.md
       - docs/internals/members.md
+      - docs/internals/variables.md
       - docs/internals/files.md
       - docs/internals/projects.md
       - docs/internals/results.md

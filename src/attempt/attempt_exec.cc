@@ -25,7 +25,8 @@ Moment now() { return Moment{posix::boot_clock().since_epoch_ms}; }
 
 }  // namespace
 
-void AttemptInput::attach(posix::Fd pipe) {
+void AttemptInput::attach(posix::Fd pipe, posix::Fd read_end) {
+  read_end_ = std::move(read_end);
   const int flags = ::fcntl(pipe.get(), F_GETFL);
   ::fcntl(pipe.get(), F_SETFL, flags | O_NONBLOCK);
   pipe_ = std::move(pipe);
@@ -34,6 +35,7 @@ void AttemptInput::attach(posix::Fd pipe) {
 
 bool AttemptInput::put(std::uint64_t offset, std::string_view data, bool end) {
   const std::uint64_t next = this->next();
+  has_sender_ = true;
   if (ended_ || offset > next) return true;
   const std::uint64_t known = next - offset;
   if (known > data.size()) return true;
@@ -48,9 +50,20 @@ bool AttemptInput::put(std::uint64_t offset, std::string_view data, bool end) {
   return waiting_.size() - written_ <= limit_bytes;
 }
 
-void AttemptInput::end() {
+void AttemptInput::cut_off() {
+  if (ended_ || !waiting_.empty() || unread_ > 0) return;
   ended_ = true;
-  if (waiting_.empty()) pipe_.reset();
+  // A sender that had nothing, such as an idle ssh connection, has lost nothing.
+  if (!read_end_.valid() || (has_sender_ && taken_ == 0)) return pipe_.reset();
+  // An end of file would pass for the real one. This byte shows whether the job wants more.
+  has_marker_ = ::write(pipe_.get(), "", 1) == 1;
+  unread_ = 1;
+}
+
+bool AttemptInput::count_reads() {
+  const std::size_t before = unread_;
+  if (read_end_.valid() && unread_ > 0) unread_ = posix::unread_bytes(read_end_.get());
+  return unread_ != before;
 }
 
 int AttemptInput::wanted() const { return waiting_.empty() ? -1 : pipe_.get(); }
@@ -60,6 +73,7 @@ void AttemptInput::write() {
   const ssize_t put = ::write(pipe_.get(), waiting_.data() + written_, waiting_.size() - written_);
   if (put > 0) {
     taken_ += static_cast<std::uint64_t>(put);
+    if (read_end_.valid()) unread_ = posix::unread_bytes(read_end_.get());
     written_ += static_cast<std::size_t>(put);
     if (2 * written_ >= waiting_.size()) waiting_.erase(0, std::exchange(written_, 0));
     if (ended_ && waiting_.empty()) pipe_.reset();
@@ -69,8 +83,10 @@ void AttemptInput::write() {
 }
 
 void AttemptInput::close() {
+  count_reads();
   closed_ = true;
   pipe_.reset();
+  read_end_.reset();
 }
 
 void AttemptInput::discard_rest() {
@@ -203,8 +219,10 @@ void AttemptExec::take_events() {
             [&](const FirstProcessEnded& ended) { outcome_ = outcome_of(ended.wait_status); },
             [&](const AllGone& gone) {
               if (kill_notice_.empty()) kill_notice_ = gone.kill_notice;
+              if (gone.has_lost_work) outcome_ = Exited{125};
               gone_ = true;
             },
+            [&](const AwaitsLeftovers& waiting) { add_notice(waiting.notice); },
             [&](const LimitExceeded& exceeded) {
               kill_notice_ = format_limit_notice(exceeded, enforces_limits_);
             },
@@ -239,11 +257,14 @@ void AttemptExec::settle(Outcome outcome) {
   gone_ = true;
   over_ = true;
   if (dropped_) return;
-  if (!kill_notice_.empty())
-    news_.push_back(
-        wire::from_keeper::ExecGrew{number_, wire::OutputStream::err,
-                                    "gpl: " + kill_notice_ + (has_terminal_ ? "\r\n" : "\n")});
+  add_notice(kill_notice_);
   news_.push_back(wire::from_keeper::ExecEnded{number_, std::move(outcome)});
+}
+
+void AttemptExec::add_notice(const std::string& text) {
+  if (!dropped_ && !text.empty())
+    news_.push_back(wire::from_keeper::ExecGrew{number_, wire::OutputStream::err,
+                                                "gpl: " + text + (has_terminal_ ? "\r\n" : "\n")});
 }
 
 void AttemptExec::close(std::size_t stream) {

@@ -22,8 +22,9 @@ class AttemptInput {
   /// Of what is on its way, at most.
   static constexpr std::uint64_t limit_bytes = std::uint64_t{4} * 1024 * 1024;
 
-  /// The end of the job's pipe to write to, made non-blocking.
-  void attach(posix::Fd pipe);
+  /// Takes the write end of the job's pipe, and makes it non-blocking. With a copy of the
+  /// `read_end`, bytes count as taken only once the job has read them.
+  void attach(posix::Fd pipe, posix::Fd read_end = {});
 
   /// What is known already is passed over, and so is what comes after a gap: it was meant for an
   /// earlier attempt. False when more is on its way than anyone may send.
@@ -31,8 +32,13 @@ class AttemptInput {
   /// All before it has come.
   std::uint64_t next() const { return taken_ + waiting_.size() - written_; }
 
-  /// Nobody gives it any more: the job reads what has come, and then the end.
-  void end();
+  /// The sender is gone. This has no effect until the job has read all that has arrived.
+  void cut_off();
+  /// Whether the job has tried to read beyond the point where its input was cut off.
+  bool is_overrun() const { return has_marker_ && unread_ == 0; }
+  /// Updates `taken`, and returns whether the job has read. Poll this while `has_unread`.
+  bool count_reads();
+  bool has_unread() const { return unread_ > 0; }
 
   /// The pipe, while there is something to write; else -1.
   int wanted() const;
@@ -45,10 +51,14 @@ class AttemptInput {
   void discard_rest();
 
   /// The bytes that were handed to the job, or discarded.
-  std::uint64_t taken() const { return taken_; }
+  std::uint64_t taken() const { return has_marker_ ? taken_ : taken_ - unread_; }
 
  private:
   posix::Fd pipe_;
+  posix::Fd read_end_;
+  std::size_t unread_ = 0;  ///< in the pipe, at the last count
+  bool has_sender_ = false;
+  bool has_marker_ = false;
   std::string waiting_;
   std::size_t written_ = 0;  ///< of `waiting_`; less than half of it
   std::uint64_t taken_ = 0;
@@ -89,6 +99,7 @@ class AttemptExec {
   std::uint64_t window_bytes() const;
   void take_events();
   void read(std::size_t stream);
+  void add_notice(const std::string& text);
   void settle(Outcome outcome);
   void close(std::size_t stream);
 

@@ -20,6 +20,7 @@
 #include "gpl/attempt/lent_work.h"
 #include "gpl/attempt/output_links.h"
 #include "gpl/core/job_paths.h"
+#include "gpl/core/packed_environment.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
@@ -169,8 +170,10 @@ Status AttemptFolder::write_order(const AttemptOrder& order, const AttemptTrace&
     order_.reset(
         ::openat(folder_.get(), "order", O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
   if (!order_.valid()) return posix::io_error("cannot create the attempt's 'order' file");
+  AttemptOrder stored = order;
+  erase_private_values(stored.description.spec);
   std::string frames;
-  order_checksum_ = append_frame(frames, wire::encode(order), 0);
+  order_checksum_ = append_frame(frames, wire::encode(stored), 0);
   order_checksum_ = append_frame(frames, encode_trace(trace), order_checksum_);
   return posix::write_all(order_.get(), frames);
 }
@@ -258,12 +261,6 @@ Status AttemptFolder::make_directory(const std::string& directory) {
   return success();
 }
 
-Status AttemptFolder::write_layout() const {
-  if (made_directory_.empty() || ::symlinkat(made_directory_.c_str(), folder_.get(), "layout") == 0)
-    return success();
-  return posix::io_error("cannot create " + path_ + "/layout");
-}
-
 JobLayout AttemptFolder::read_layout() const {
   if (const Result<AttemptOrder> order = read_order(); order.ok())
     return layout_of(order.value().description.spec);
@@ -333,7 +330,6 @@ Status AttemptFolder::write_collected(const CollectedMark& mark) const {
   record.add("task", std::to_string(mark.task.value));
   record.add("at_ms", mark.at.since_epoch_ms);
   if (!mark.outcome.empty()) record.add("outcome", mark.outcome);
-  if (mark.uptime) record.add("uptime_ms", mark.uptime->count_ms);
   return posix::replace_file_at(folder_.get(), "collected", record.encode());
 }
 
@@ -349,8 +345,6 @@ Result<std::optional<CollectedMark>> AttemptFolder::collected() const {
   mark.task = TaskId{*task};
   mark.at = Instant{record.value()->number("at_ms")};
   mark.outcome = record.value()->get("outcome");
-  if (!record.value()->get("uptime_ms").empty())
-    mark.uptime = milliseconds(record.value()->number("uptime_ms"));
   return std::optional<CollectedMark>(std::move(mark));
 }
 
@@ -493,10 +487,6 @@ Result<std::vector<artifact::Entry>> AttemptFolder::files() const {
   return std::move(kept).value().files;
 }
 
-Status AttemptFolder::remove_work() const {
-  Status removed = posix::remove_tree_at(folder_.get(), "work");
-  if (removed.ok()) ::unlinkat(folder_.get(), "layout", 0);
-  return removed;
-}
+Status AttemptFolder::remove_work() const { return posix::remove_tree_at(folder_.get(), "work"); }
 
 }  // namespace gpl::attempt

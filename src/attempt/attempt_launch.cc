@@ -12,6 +12,7 @@
 #include <string_view>
 #include <utility>
 
+#include "attempt/caller_settings.h"
 #include "attempt/grid_launch.h"
 #include "attempt/rendezvous_port.h"
 #include "attempt/requeue_policy.h"
@@ -72,6 +73,7 @@ void append_directories(std::string_view directories, std::string& path) {
 std::vector<EnvironmentVariable> worker_variables_for(const AttemptOrder& order,
                                                       const AttemptSite& site) {
   std::vector<EnvironmentVariable> variables = site.job_variables;
+  // Only jobs of earlier releases have more than the address of their queue here.
   if (const SubmittingShell* shell = order.description.requirement.shell->get())
     variables.insert(variables.end(), shell->variables.begin(), shell->variables.end());
   if (*order.description.requirement.image)
@@ -81,9 +83,31 @@ std::vector<EnvironmentVariable> worker_variables_for(const AttemptOrder& order,
 
 void choose_python(const EnvironmentSource& source, Variables& variables) {
   if (source.python_folder.empty()) return;
+  // The caller may have put other programs before those of its active environment.
+  const auto active = variables.find(source.python.name);
+  if (std::ranges::count(source.of_caller, "PATH", &EnvironmentVariable::name) > 0 &&
+      source.keeps_path_order && active != variables.end() &&
+      active->second == source.python.value &&
+      std::ranges::count(split(variables["PATH"], ':'), source.python_folder) > 0)
+    return;
   variables["PATH"] = source.python_folder + ":" + variables["PATH"];
   variables.erase("VIRTUAL_ENV");  // the caller's: another one
   if (!source.python.name.empty()) variables[source.python.name] = source.python.value;
+}
+
+/// An activation script may have put the job's directories anywhere.
+void add_unsent_folders(const EnvironmentSource& source, std::string_view workers_path,
+                        std::string& path) {
+  if (source.unsent_folders.empty()) return;
+  const std::vector<std::string_view> all = split(path, ':');
+  std::vector<std::string> entries(all.begin(), all.end());
+  const auto first = std::ranges::find_if(entries, [&](const std::string& entry) {
+    return has_word("/usr/local/bin /usr/bin /bin", entry) ||
+           (std::ranges::count(split(workers_path, ':'), entry) > 0 &&
+            entry != source.python.value + "/bin");
+  });
+  entries.insert(first, source.unsent_folders.begin(), source.unsent_folders.end());
+  path = joined(entries, ":");
 }
 
 /// What the scripts of batch arrays read.
@@ -202,22 +226,6 @@ std::string with_staged_copies(std::string_view search_path, std::string_view co
   return joined(entries, ":");
 }
 
-/// A PATH from the submitter names the environments where that machine has them.
-std::string with_local_environments(std::string_view path, const AttemptOrder& order) {
-  const Requirement& needs = order.description.requirement;
-  std::vector<std::string> entries;
-  for (const std::string_view entry : split(path, ':')) {
-    if (needs.python && !order.allocation.environment.empty() &&
-        entry == needs.python->environment.root + "/bin")
-      entries.push_back(order.allocation.environment + "/bin");
-    else if (*needs.tools && !order.tools_path->empty() && entry == (*needs.tools)->root + "/bin")
-      entries.push_back(*order.tools_path);
-    else
-      entries.emplace_back(entry);
-  }
-  return joined(entries, ":");
-}
-
 /// An isolated job runs under another account than its submitter, so it keeps that account's home.
 Status add_secret(const wire::Secret& secret, bool is_isolated,
                   std::vector<EnvironmentVariable>& variables) {
@@ -267,9 +275,10 @@ std::vector<DeviceChoice> choices_of(const Allocation& allocation) {
 }
 
 /// Each mpirun binds its ranks from core 0 upwards, which suits only a job that has all CPUs. A
-/// gang's launcher has its own settings, and a local run reserves no CPUs by default.
+/// gang's launcher has its own settings, and a plain run reserves no CPUs by default.
 bool should_unbind_mpi(const JobDescription& job, const AttemptSite& site) {
-  if (is_gang(job) || (!site.is_keeper && !job.requirement.cpus)) return false;
+  if (is_gang(job) || (!job.requirement.reserves_default_cpu() && !job.requirement.cpus))
+    return false;
   return job.requirement.cpus.value_or(1) < site.offer.host.cpus;
 }
 
@@ -317,9 +326,7 @@ DeviceHold hold_of(const AttemptOrder& order, const AttemptSite& site) {
   return hold;
 }
 
-std::string_view keeper_directory_of(const AttemptSite& site) {
-  return site.is_keeper ? std::string_view(site.options.state_folder) : std::string_view();
-}
+std::string_view keeper_directory_of(const AttemptSite& site) { return site.options.state_folder; }
 
 /// Completes the sentence "waiting for ...".
 std::string reservation_failure(const Error& error) {
@@ -333,11 +340,7 @@ DeviceTry choose_devices(AttemptOrder& order, const AttemptSite& site, const Dev
   const Requirement& asked = order.description.requirement;
   PeerView here = view_of(site.offer);
   here.reported_at = posix::wall_clock();
-  const std::vector<DeviceHold> current =
-      ledger.obstacles(here.accelerators, keeper_directory_of(site));
-  here.holds = current;
-  for (const DeviceHold& hold : site.seen_holds)
-    if (std::ranges::count(current, hold) == 0) here.holds.push_back(hold);
+  here.holds = ledger.obstacles(here.accelerators, keeper_directory_of(site));
   const Fit fit = judge(asked, here, *here.reported_at);
   if (!fit.fits()) return in_the_way(fit.reasons.front().text);
   Result<std::vector<posix::Fd>> locks =
@@ -536,8 +539,8 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
   for (auto& [name, value] : source.asked)
     if (*spec.python_path && name == "PYTHONPATH")
       value = with_staged_copies(value, **spec.python_path, folder);
-    else if (name == "PATH")
-      value = with_local_environments(value, order);
+  if (Status applied = apply_caller_state(order, site.options.state_folder, source); !applied.ok())
+    return applied.error();
   if (const Boxed<JobPython>& own = order.description.requirement.python;
       own && *own->has_import_hook && !found.has_travelled)
     source.import_hook = folder + "/" + std::string(import_hook_directory);
@@ -575,7 +578,12 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
   const std::vector<DeviceChoice> chosen = choices_of(order.allocation);
   add_card_identities(chosen, offer.accelerators,
                       probe::render_nodes_of(chosen, offer.accelerators), source.devices);
-  source.cpus = order.description.requirement.cpus;
+  source.cpus = default_threads(order.description, offer);
+  source.keeps_path_order = !spec.calls;
+  // A job that this one submits must not take the default for the user's choice.
+  if (source.cpus &&
+      std::ranges::count(source.of_caller, "OMP_NUM_THREADS", &EnvironmentVariable::name) == 0)
+    source.asked.push_back({"_GPL_THREADS", std::to_string(*source.cpus)});
   source.unbinds_mpi = should_unbind_mpi(order.description, site);
   source.job = order.job;
   source.task = array_task_of(order.fence.task);
@@ -592,9 +600,12 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
   follow_python(order, words.front());
   if (!found.uv_folder.empty()) use_uv_stand_in(found.uv_folder, job, words, source.asked);
   if (!is_gang(job)) {
-    const std::vector<EnvironmentVariable> ports =
-        assign_rendezvous_port(spec, found.inherited, words);
+    std::vector<std::string> inherited = found.inherited;
+    for (const auto& [name, value] : source.of_caller)
+      if (name.starts_with("MASTER_")) inherited.push_back(joined({name, value}, "="));
+    const std::vector<EnvironmentVariable> ports = assign_rendezvous_port(spec, inherited, words);
     source.asked.insert(source.asked.begin(), ports.begin(), ports.end());
+    add_accelerate_config(source, words);
   }
   if (spec.calls) {
     const Result<std::string> package = python::package_site(site.options.state_folder);
@@ -632,6 +643,12 @@ std::vector<std::string> job_environment(const EnvironmentSource& source) {
   variables["HOME"] = source.user.home;
   variables["USER"] = source.user.name;
   variables["SHELL"] = source.user.shell;
+  if (source.cpus) variables["OMP_NUM_THREADS"] = std::to_string(*source.cpus);
+  for (const auto& [name, value] : source.of_caller) {
+    const auto is_forwarded = [&](const std::string& glob) { return probe::matches(glob, name); };
+    const auto [entry, is_new] = variables.try_emplace(name, value);
+    if (!is_new && std::ranges::none_of(source.forward, is_forwarded)) entry->second = value;
+  }
   variables["TMPDIR"] = source.temp_folder;
   variables["PYTHONUNBUFFERED"] = "1";
   variables["GPL_JOB_ID"] = std::to_string(source.job.value);
@@ -642,11 +659,14 @@ std::vector<std::string> job_environment(const EnvironmentSource& source) {
   variables["GPL_PEER"] = source.peer;
   for (const std::string& name : source.devices.unset) variables.erase(name);
   for (const auto& [name, value] : source.devices.set) variables[name] = value;
-  if (source.cpus) variables["OMP_NUM_THREADS"] = std::to_string(*source.cpus);
+  const std::string workers_path = variables["PATH"];
   if (!source.tools_path.empty())
     append_directories(std::exchange(variables["PATH"], source.tools_path), variables["PATH"]);
   choose_python(source, variables);
   for (const EnvironmentVariable& asked : source.asked) variables[asked.name] = asked.value;
+  add_unsent_folders(source, workers_path, variables["PATH"]);
+  if (!source.accelerate_folder.empty())
+    variables["PATH"].insert(0, source.accelerate_folder + ":");
   if (source.unbinds_mpi) {
     variables.try_emplace("OMPI_MCA_hwloc_base_binding_policy", "none");
     if (!variables.contains("PRTE_MCA_bindto"))  // the newer name of this setting

@@ -38,7 +38,7 @@ const Groundwork& groundwork_of(const AttemptOrder& order, AttemptSite& site);
 
 /// What the environment of one attempt is made from.
 struct EnvironmentSource {
-  std::vector<std::string> inherited;  ///< the worker's own (embedded: the caller's), "NAME=VALUE"
+  std::vector<std::string> inherited;  ///< the worker's own, "NAME=VALUE"
   std::vector<std::string> forward;    ///< globs of further names to take from `inherited`
   std::vector<EnvironmentVariable> asked;  ///< --env: set last, so they win
   /// See probe::worker_variables. Its LD_LIBRARY_PATH is appended to any other.
@@ -48,7 +48,7 @@ struct EnvironmentSource {
   DeviceEnvironment devices;   ///< the variables of what the job got, GPL_GPUS among them
   std::string python_folder;   ///< of the Python that was asked for: goes first on PATH; "": none
   EnvironmentVariable python;  ///< VIRTUAL_ENV or CONDA_PREFIX of it; "" is neither
-  std::optional<int> cpus;     ///< as asked for
+  std::optional<int> cpus;     ///< the default of OMP_NUM_THREADS
   JobId job;
   TaskId task;
   const Array* array = nullptr;     ///< the job, if it is one
@@ -58,6 +58,12 @@ struct EnvironmentSource {
   std::string import_hook = {};  ///< a directory that comes first on PYTHONPATH
   std::string tools_path = {};   ///< follows `python_folder` on PATH
   bool unbinds_mpi = false;      ///< turns off the default CPU binding of Open MPI
+  /// They win over the worker's, unless `forward` names those.
+  std::vector<EnvironmentVariable> of_caller = {};
+  std::vector<std::string> unsent_folders = {};  ///< come before the worker's programs on PATH
+  std::string accelerate_folder = {};            ///< comes first on PATH
+  bool keeps_path_order =
+      false;  ///< an active `python_folder` stays where the caller's PATH has it
 };
 
 /// The attempt's environment as "NAME=VALUE", ordered by name, each name once. PATH, LANG and

@@ -23,6 +23,7 @@
 #include "attempt/requeue_policy.h"
 #include "attempt/thin_environment.h"
 #include "gpl/attempt/cached_environment.h"
+#include "gpl/attempt/caller_guard.h"
 #include "gpl/attempt/job_cache.h"
 #include "gpl/attempt/job_port.h"
 #include "gpl/attempt/output_links.h"
@@ -172,6 +173,10 @@ void AttemptRun::end_as(Outcome outcome, Duration grace) {
   end(grace);
 }
 
+void AttemptRun::fail_if_successful() {
+  if (outcome_ == Outcome{Exited{0}}) outcome_ = Exited{125};
+}
+
 void AttemptRun::signal(int number, SignalTarget target) {
   if (phase_ != Phase::running || number <= 0) return;
   if (target != SignalTarget::usual && *order_.description.spec.batch && number < NSIG)
@@ -244,11 +249,7 @@ void AttemptRun::place(Moment now) {
   place_at_ = now + place_again;
   DeviceTurns turns = std::exchange(turns_, {});
   if (mounts_->awaits_hiding_check() || !lock_cache()) return;
-  if (site_.may_begin && !site_.may_begin(order_.fence, nullptr)) {
-    // A local run pauses only to probe the cards, as it does when its turn has come.
-    if (!site_.is_keeper) turns_ = std::move(turns);
-    return;
-  }
+  if (site_.may_begin && !site_.may_begin(order_.fence, nullptr)) return;
   const std::uint16_t fixed_port = fixed_port_of(order_.description);
   awaits_port_ = fixed_port != 0 && is_port_taken(fixed_port);
   if (awaits_port_) {
@@ -280,7 +281,7 @@ bool AttemptRun::make_ready() {
 void AttemptRun::line_up(AttemptRun& before) {
   if (!make_ready()) return;
   // The devices are still those of the one before, and input is for one that has begun.
-  if (order_.description.requirement.gpus > 0 || order_.description.spec.pass_stdin) return;
+  if (order_.description.requirement.gpus > 0 || takes_stdin(order_.description.spec)) return;
   if (before.phase_ != Phase::running || before.was_followed_ || !site_.may_begin) return;
   if (const auto until = site_.may_begin(order_.fence, &before.order_.fence))
     follow(before, std::min(*until, site_.loop.now() + follows_for));
@@ -470,6 +471,11 @@ Status AttemptRun::start_by(const std::function<Status(const Launch&)>& start,
   const Result<posix::Fd> in = open_input();
   if (!in.ok()) return in.error();
   Launch launch = common_launch();
+  if (const std::uint64_t id = *order_.description.requirement.guard_id; id != 0) {
+    Result<std::string> socket = guard_socket_path(site_.options.state_folder, id);
+    if (!socket.ok()) return socket.error();
+    launch.guard_socket = std::move(socket).value();
+  }
   launch.lease = lease_ = lease_end();
   launch.checks_folder = order_.description.spec.staging == StagingMode::none;
   for (const WorkerData& data : worker_data_of(order_.description.spec))
@@ -510,49 +516,52 @@ void AttemptRun::leave_link() {
 
 void AttemptRun::take_event(Moment now, const RunnerEvent& event) {
   std::visit(
-      Overloaded{[&](const Started& started) {
-                   pid_ = started.pid;
-                   if ((*order_.may_decline || !order_.description.spec.needs->empty()) &&
-                       std::holds_alternative<Array>(order_.description.shape))
-                     program_build_ = started.program_build;
-                   started_ = now;
-                   note_project_path(started.has_project_mount);
-                   limit_to(order_.description.spec.time_limit);
-                 },
-                 [&](const SpawnFailed& failed) {
-                   outcome_ = start_failure(failed);
-                   phase_ = Phase::closing;
-                 },
-                 [&](const FirstProcessEnded& ended) {
-                   usage_ = ended;
-                   stop_->note_exit(now, exit_status(outcome_of(ended.wait_status)));
-                   outcome_ = settled(outcome_of(ended.wait_status));
-                 },
-                 [&](const LimitExceeded& exceeded) {
-                   limit_notices_.push_back(format_limit_notice(exceeded, limits_.is_enforced));
-                   if (limits_.is_enforced) exceeded_ = exceeded;
-                 },
-                 [&](RequeueRequest request) { requeue(now, request); },
-                 [&](const LeaseExpired&) {
-                   decided_ = decided_.value_or(
-                       Lost{"its keeper did not renew its lease in time, so its guard stopped it"});
-                   stop_->note_stopping(now);
-                   ending_ = has_lease_expired_ = true;
-                 },
-                 [&](const AllGone& gone) {
-                   kill_notice_ = gone.kill_notice;
-                   none_is_left(gone.survivors,
-                                "its main process disappeared without an exit status");
-                 },
-                 [&](const GuardLost& lost) {
-                   // It ended, or was ended, before it came to the next one.
-                   if (has_followed_ && pid_ == 0 && !folder_.read_trace().started_at)
-                     return begin_anew();
-                   if (!ended() || stop_->is_stopping()) stop_->note_exit(now, 128 + SIGKILL);
-                   if (project_.when != ProjectMount::When::never)
-                     remove_mount_points_later(site_.family, project_.target);
-                   none_is_left(lost.survivors, "its guard process was killed");
-                 }},
+      Overloaded{
+          [&](const Started& started) {
+            pid_ = started.pid;
+            if ((*order_.may_decline || !order_.description.spec.needs->empty()) &&
+                std::holds_alternative<Array>(order_.description.shape))
+              program_build_ = started.program_build;
+            started_ = now;
+            note_project_path(started.has_project_mount);
+            limit_to(order_.description.spec.time_limit);
+          },
+          [&](const SpawnFailed& failed) {
+            outcome_ = start_failure(failed);
+            phase_ = Phase::closing;
+          },
+          [&](const FirstProcessEnded& ended) {
+            usage_ = ended;
+            stop_->note_exit(now, exit_status(outcome_of(ended.wait_status)));
+            outcome_ = settled(outcome_of(ended.wait_status));
+          },
+          [&](const LimitExceeded& exceeded) {
+            limit_notices_.push_back(format_limit_notice(exceeded, limits_.is_enforced));
+            if (limits_.is_enforced) exceeded_ = exceeded;
+          },
+          [&](RequeueRequest request) { requeue(now, request); },
+          [&](const LeaseExpired&) {
+            decided_ = decided_.value_or(
+                Lost{"its keeper did not renew its lease in time, so its guard stopped it"});
+            stop_->note_stopping(now);
+            ending_ = has_lease_expired_ = true;
+          },
+          [&](const AwaitsLeftovers& waiting) { warnings_.push_back(waiting.notice); },
+          [&](const AllGone& gone) {
+            if (gone.has_lost_work) outcome_ = settled(Exited{125});
+            kill_notice_ = gone.kill_notice;
+            none_is_left(gone.survivors, "its main process disappeared without an exit status");
+          },
+          [&](const GuardLost& lost) {
+            // It ended, or was ended, before it came to the next one.
+            if (has_followed_ && pid_ == 0 && !folder_.read_trace().started_at) return begin_anew();
+            if (!ended() || stop_->is_stopping()) stop_->note_exit(now, 128 + SIGKILL);
+            if (project_.when != ProjectMount::When::never)
+              remove_mount_points_later(site_.family, project_.target);
+            none_is_left(lost.survivors, *order_.description.requirement.guard_id != 0
+                                             ? "its 'gpl run' or its guard process was killed"
+                                             : "its guard process was killed");
+          }},
       event);
 }
 

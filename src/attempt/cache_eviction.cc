@@ -193,19 +193,4 @@ Status trim_caches(const std::string& state_directory, const CacheLimits& limits
   return trimmed;
 }
 
-Status trim_caches_if_due(const std::string& state_directory,
-                          std::optional<std::uint64_t> max_bytes) {
-  const std::string stamp = state_directory + "/" + caches_directory + "/trimmed";
-  if (struct stat status = {};
-      ::stat(stamp.c_str(), &status) == 0 &&
-      std::abs(posix::wall_clock().since_epoch_ms / 1000 - status.st_mtime) < 3600)
-    return success();
-  if (const posix::Fd file(::open(stamp.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
-      file.valid())
-    ::futimens(file.get(), nullptr);
-  Status trimmed = trim_caches(state_directory, CacheLimits::routine(state_directory, max_bytes));
-  if (!trimmed.ok() && trimmed.error().code == Code::busy) return success();
-  return trimmed;
-}
-
 }  // namespace gpl::attempt

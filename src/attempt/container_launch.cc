@@ -14,6 +14,7 @@
 #include "gpl/config/configuration.h"
 #include "gpl/core/container.h"
 #include "gpl/core/job_paths.h"
+#include "gpl/core/packed_environment.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/random.h"
 #include "gpl/posix/this_process.h"
@@ -145,6 +146,11 @@ Result<ContainerLaunch> ContainerLaunch::prepare(const AttemptOrder& order, cons
     if (auto [name, value] = split_variable(entry);
         configures_runtime(name, command.account.has_value()))
       launch.environment_[name] = std::move(value);
+  // In the private queue, the runtime has the caller's settings.
+  if (const CallerState* caller = order.description.spec.caller->get();
+      caller != nullptr && *order.description.requirement.shell)
+    for (const auto& [name, value] : unpack_environment(caller->variables).value_or({}))
+      if (configures_runtime(name, false)) launch.environment_[name] = value;
   // The home directory is visible, but the host's packages in it must not replace the image's.
   Variables inside = {{"PYTHONNOUSERSITE", "1"}};
   for (const std::string& entry : inner.environment) {

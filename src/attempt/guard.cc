@@ -94,10 +94,11 @@ class GuardProcess {
       : launch_(std::move(launch)), link_(std::move(link)), stays_(stays) {}
 
   /// The first command comes through the link, like the later ones.
-  explicit GuardProcess(posix::Fd link) : link_(std::move(link)), stays_(true) {
+  GuardProcess(posix::Fd link, bool stays, int input) : link_(std::move(link)), stays_(stays) {
     take_next();
+    if (input >= 0) ::close(std::exchange(launch_.stdio.in, input));
     posix::apply_job_limits();
-    if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
+    if (rlimit files{}; order_.open_files != 0 && ::getrlimit(RLIMIT_NOFILE, &files) == 0) {
       files.rlim_cur = std::min<rlim_t>(order_.open_files, files.rlim_max);
       ::setrlimit(RLIMIT_NOFILE, &files);
     }
@@ -414,6 +415,7 @@ class GuardProcess {
 
   void on_first_process_ended(int status, const rusage& usage) {
     first_ended_ = true;
+    has_succeeded_ = status == 0;
     const bool was_stopped = phase_ != Phase::running || interrupted_at_ms_ || !WIFEXITED(status);
     removes_container_ = launch_.is_container && can_leave_container(launch_.command) &&
                          (was_stopped || WEXITSTATUS(status) >= first_runtime_exit_code);
@@ -437,8 +439,14 @@ class GuardProcess {
     // Only the runtime's own processes are left.
     if (launch_.is_container && !signal_container(0, false)) return terminate(0);
     if (!watches_leftovers_) return terminate(leftover_grace_ms);
-    if (!leftovers_) leftovers_.emplace(launch_.command.working_folder, launch_.work);
+    if (!leftovers_)
+      leftovers_.emplace(launch_.command.working_folder, launch_.work, has_succeeded_);
     if (!leftovers_->should_wait()) return terminate(leftover_grace_ms);
+    if (const std::string notice = leftovers_->take_wait_notice(); !notice.empty()) {
+      GuardReport& report = reports_.emplace_back();
+      report.kind = GuardReport::Kind::waiting;
+      notice.copy(report.text.data(), report.text.size() - 1);
+    }
     enter(Phase::lingering, posix::LeftoverProcesses::poll_interval.count_ms);
   }
 
@@ -449,8 +457,9 @@ class GuardProcess {
       return;
     }
     if (leftovers_) {
-      kill_notice_ = leftovers_->format_kill_notice();
-      grace_ms = std::min(grace_ms, leftover_grace_ms);
+      leftovers_->note_kill();
+      has_killed_leftovers_ = true;
+      if (!leftovers_->is_working()) grace_ms = std::min(grace_ms, leftover_grace_ms);
     }
     if (grace_ms > 0 && !signal_inside(SIGTERM, false))
       signal_attempt(posix::descendants(false), SIGTERM);
@@ -526,7 +535,9 @@ class GuardProcess {
   GuardReport all_gone_report() const {
     GuardReport report;
     report.kind = GuardReport::Kind::all_gone;
-    kill_notice_.copy(report.text.data(), report.text.size() - 1);
+    if (!has_killed_leftovers_) return report;
+    leftovers_->format_kill_notice().copy(report.text.data(), report.text.size() - 1);
+    report.has_lost_work = leftovers_->has_lost_work();
     return report;
   }
 
@@ -551,12 +562,12 @@ class GuardProcess {
     const bool ends = !stays_ || parent_gone_ || phase_ == Phase::killing || removes_container_;
     phase_ = Phase::over;
     deadline_ms_.reset();
+    GuardReport report = all_gone_report();
     limits_ = {};
     project_.reset();
     remove_temp_folder();
     for (const int lock : launch_.locks) ::close(lock);
     if (next_ && (ends || boot_now_ms() >= next_->order.until_ms)) return_next();
-    GuardReport report = all_gone_report();
     report.ends = ends;
     reports_.push_back(report);
     tell();
@@ -611,7 +622,7 @@ class GuardProcess {
     first_ended_ = false;
     interrupted_at_ms_.reset();
     leftovers_.reset();
-    kill_notice_.clear();
+    has_killed_leftovers_ = false;
     phase_ = Phase::running;
   }
 
@@ -678,7 +689,8 @@ class GuardProcess {
   std::optional<ProjectView> project_;
   bool watches_leftovers_ = false;
   std::optional<posix::LeftoverProcesses> leftovers_;  ///< only if the command left processes
-  std::string kill_notice_;
+  bool has_succeeded_ = false;
+  bool has_killed_leftovers_ = false;
   bool parent_gone_ = false;
   Phase phase_ = Phase::running;
   std::optional<std::int64_t> deadline_ms_;
@@ -696,7 +708,11 @@ void run_guard(Launch launch, posix::Fd link, bool stays) {
 void run_isolated_guard(posix::Fd link) {
   const sigset_t all = posix::blockable_signals();
   ::sigprocmask(SIG_SETMASK, &all, nullptr);
-  GuardProcess(std::move(link)).run();
+  GuardProcess(std::move(link), true, -1).run();
+}
+
+void run_callers_guard(posix::Fd link, int input) {
+  GuardProcess(std::move(link), false, input).run();
 }
 
 }  // namespace gpl::attempt

@@ -57,7 +57,7 @@ struct GuardOrder {
   bool checks_folder = false;  ///< of a start
   bool is_in_file = false;  ///< of a start: the command is in the last descriptor, not the packet
   std::int32_t cpus = 1;    ///< of a start
-  std::uint64_t open_files = 0;  ///< of a start: the soft limit that the keeper gives to jobs
+  std::uint64_t open_files = 0;  ///< of a start: the soft limit for jobs; 0: the guard's own
   LeaseEnd lease = {};           ///< of a start or a renewal
   SignalTarget target = {};      ///< of signal_batch
   ProjectMount::When mounts_project = {};  ///< of a start
@@ -74,6 +74,7 @@ struct GuardReport {
     limit_exceeded,
     lease_expired,
     requeue_requested,
+    waiting,  ///< see AwaitsLeftovers
   };
   Kind kind = Kind::started;
   std::uint32_t attempt = 0;  ///< its number
@@ -84,6 +85,7 @@ struct GuardReport {
   std::int32_t survivors = 0;
   bool ends = false;  ///< with this: it takes no other command
   bool has_project_mount = false;
+  bool has_lost_work = false;  ///< see AllGone
   FirstProcessEnded ended;
   LimitExceeded exceeded;
   RequeueRequest requeue = RequeueRequest::none;
@@ -102,6 +104,9 @@ static_assert(std::is_trivially_copyable_v<GuardReport>);
 
 /// The same for a process that the root helper has forked. Its first command comes through `link`.
 [[noreturn]] void run_isolated_guard(posix::Fd link);
+
+/// The same for a CallerGuard, with one command. That reads `input`, unless it is -1.
+[[noreturn]] void run_callers_guard(posix::Fd link, int input);
 
 /// Attempt `number` for a guard that stays, one at a time ahead; false when it is not there any
 /// more, or this is more than a packet takes. run_guard's own is number 1.

@@ -92,8 +92,9 @@ bool send_launch(int link, std::uint32_t number, const Launch& launch, Moment un
     // Such a guard cannot inherit these from the keeper.
     static const std::uint64_t open_files = posix::job_limits().open_files;
     order.open_files = open_files;
-    order.is_in_file = sizeof order + packed.size() > posix::max_packet_bytes;
   }
+  order.is_in_file = (launch.space || !launch.guard_socket.empty()) &&
+                     sizeof order + packed.size() > posix::max_packet_bytes;
   if (order.is_in_file) {
     file = posix::make_memory_file();
     if (!posix::write_all(file.get(), std::exchange(packed, {})).ok()) return false;

@@ -1,5 +1,6 @@
 #include "gpl/attempt/guard_runner.h"
 
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -24,6 +25,7 @@
 #include "gpl/posix/privileges.h"
 #include "gpl/posix/signal_numbers.h"
 #include "gpl/posix/this_process.h"
+#include "gpl/posix/unix_socket.h"
 
 namespace gpl::attempt {
 namespace {
@@ -122,6 +124,7 @@ std::vector<pid_t> GuardFamily::orphans() const {
 }
 
 Status GuardRunner::start(const Launch& launch) {
+  if (!launch.guard_socket.empty()) return start_at_caller(launch);
   share_pipes(launch);
   while (std::shared_ptr<GuardLink> idle =
              can_be_sent(launch) ? family_.take_idle(launch.space.get()) : nullptr) {
@@ -176,9 +179,20 @@ Status GuardRunner::start_isolated(const Launch& launch) {
   return success();
 }
 
+Status GuardRunner::start_at_caller(const Launch& launch) {
+  posix::Fd socket = posix::make_packet_socket();
+  if (!posix::connect_unix(socket.get(), launch.guard_socket) ||
+      !send_launch(socket.get(), 1, launch, no_start_deadline))
+    return Error{Code::not_found, "cannot reach the 'gpl run' that has submitted the job: " +
+                                      posix::errno_text(errno)};
+  number_ = 1;
+  link_ = std::make_shared<GuardLink>(GuardLink{std::move(socket), {}, 1, 1, 0, nullptr, true});
+  return success();
+}
+
 std::unique_ptr<Runner> GuardRunner::start_next(const Launch& next, Moment until) {
   if (settled_ || lost_ || link_->last != number_ || !family_.keeps_guards() ||
-      link_->space != next.space)
+      link_->space != next.space || link_->is_callers || !next.guard_socket.empty())
     return nullptr;
   share_pipes(next);
   if (!can_be_sent(next) || !send_launch(link_->socket.get(), number_ + 1, next, until))
@@ -227,6 +241,7 @@ void GuardRunner::renew(const LeaseEnd& lease) {
 }
 
 void GuardRunner::abandon() {
+  if (link_ && link_->is_callers) ::shutdown(link_->socket.get(), SHUT_RDWR);
   if (link_ && !lost_ && (link_->space || family_.has(link_->guard)))
     ::kill(link_->guard.pid, SIGKILL);
 }
@@ -241,9 +256,9 @@ std::vector<RunnerEvent> GuardRunner::take_events() {
         link_->socket.get(), {reinterpret_cast<char*>(reports.data()), sizeof reports},
         posix::Blocking::no);
     if (packet.kind == posix::ReceivedPacket::Kind::nothing_yet) return events;
-    if (packet.size < sizeof(GuardReport) && link_->space) {
+    if (packet.size < sizeof(GuardReport) && (link_->space || link_->is_callers)) {
       // If the helper's process is gone too, nothing has ended the rest of the attempt.
-      const bool has_survivors = packet.size > 0 || !link_->space->is_usable();
+      const bool has_survivors = packet.size > 0 || (link_->space && !link_->space->is_usable());
       lost_ = true;
       settle(false);
       events.push_back(GuardLost{has_survivors ? 1 : 0});
@@ -290,7 +305,10 @@ void GuardRunner::take(const GuardReport& report, std::vector<RunnerEvent>& even
     case GuardReport::Kind::all_gone:
       if (report.survivors > 0) family_.let_stay(link_->guard);  // it goes on trying
       settle(report.survivors == 0 && !report.ends);
-      events.push_back(AllGone{report.survivors, report.text.data()});
+      events.push_back(AllGone{report.survivors, report.text.data(), report.has_lost_work});
+      break;
+    case GuardReport::Kind::waiting:
+      events.emplace_back(AwaitsLeftovers{report.text.data()});
       break;
     case GuardReport::Kind::returned:
       link_->returned = report.attempt;
@@ -340,8 +358,7 @@ FailedToStart failure_of(const std::string& program, const posix::SpawnFailure& 
   std::string message = program + ": ";
   if (failure.exit_status == 127) {
     message += program.find('/') == std::string::npos
-                   ? "command not found on the job's PATH (by default the worker's PATH, or yours "
-                     "in a local run)"
+                   ? "command not found on the job's PATH (in a cluster, that is the worker's)"
                    : posix::errno_text(failure.errno_value);
     if (program == "uv")
       message +=

@@ -1,19 +1,16 @@
 #include "gpl/bridge/call_queries.h"
 
-#include <fcntl.h>
-
 #include <algorithm>
 
-#include "gpl/attempt/salvaged_job.h"
 #include "gpl/client/call_output.h"
 #include "gpl/client/call_values.h"
 #include "gpl/client/deadlock_watch.h"
 #include "gpl/client/fetch.h"
 #include "gpl/client/function_calls.h"
 #include "gpl/client/job_choice.h"
+#include "gpl/core/command.h"
 #include "gpl/core/irreplaceable.h"
 #include "gpl/core/text.h"
-#include "gpl/posix/file.h"
 #include "gpl/views/json.h"
 
 namespace gpl::bridge {
@@ -63,25 +60,9 @@ Result<std::string> query_call_result(client::Session& session, JobId id) {
   // Without this report, the value is only kept for longer.
   if (job.is_own && job.description && is_spawned_call(job.description->spec))
     (void)client::send_reports(session, {{id, TaskId{}, {}, true}});
-  return answer_response(*answer, job.is_own);
-}
-
-std::string query_local_result(const std::string& state_directory, JobId run) {
-  constexpr std::size_t max_bytes = std::size_t{1} << 32U;
-  Result<std::string> output =
-      posix::read_file_at(AT_FDCWD,
-                          state_directory + "/jobs/" + std::to_string(run.value) + "/files/" +
-                              attempt::spawned_answer_path,
-                          max_bytes);
-  if (!output.ok())
-    return query_response("lost",
-                          output.error().code == Code::not_found
-                              ? "it is not a spawned call that 'gpl leave' kept on this machine"
-                              : output.error().message);
-  const auto answers = client::CallDecoder(max_bytes).take({{}, std::move(output).value()});
-  if (answers.empty()) return query_response("lost", "the call ended without a value");
-  // Any user of the cluster may have submitted it.
-  return answer_response(answers.back(), false);
+  // Any user of the former cluster may have submitted a call that `gpl leave` has kept.
+  const bool is_imported = job.description && job.description->tree == command::Import::lost_tree();
+  return answer_response(*answer, job.is_own && !is_imported);
 }
 
 Result<std::string> locate_call_value(client::Session& session, JobId id) {

@@ -2,10 +2,7 @@
 
 #include <algorithm>
 #include <csignal>
-#include <cstdlib>
 #include <set>
-
-#include "gpl/client/embedded_run.h"
 
 namespace gpl::bridge {
 
@@ -61,35 +58,6 @@ void ProgramWaits::fail_alike(std::uint64_t request, const std::string& reason) 
   for (const std::uint64_t id : awaited())
     if (id != request && requests_.at(id).key == requests_.at(request).key)
       requests_.at(id).calls->cancel_for_deadlock(reason);
-}
-
-std::string gpus_of_local_callers() {
-  std::set<std::string> ids;
-  for (const char* name : {"GPL_GPUS", callers_gpus_variable})
-    if (const char* list = std::getenv(name); list != nullptr && *list != '\0')
-      for (const std::string_view id : split(list, ',')) ids.emplace(id);
-  return joined(std::vector<std::string>(ids.begin(), ids.end()), ",");
-}
-
-std::string format_local_deadlock(Requirement requirement,
-                                  const config::Configuration& configuration) {
-  const std::string held = gpus_of_local_callers();
-  if (requirement.gpus == 0 || held.empty()) return "";
-  // Its Python has not been chosen yet.
-  requirement.environment.clear();
-  requirement.frameworks.clear();
-  const Result<Explanation> here = client::explain_here(requirement, configuration);
-  if (!here.ok() || here.value().verdict != Verdict::waiting) return "";
-  for (const Reason& reason : here.value().peers.front().fit.reasons) {
-    auto needed = static_cast<std::size_t>(requirement.gpus);
-    for (const std::string_view id : split(held, ','))
-      if (id.starts_with(reason.subject)) ++needed;
-    if (reason.code == ReasonCode::gpu_held &&
-        number_in<std::size_t>(reason.has).value_or(needed) < needed)
-      return "deadlock: this nested call needs a GPU that its caller holds: " + reason.text +
-             ". Call the function directly, or make the call from the main program";
-  }
-  return "";
 }
 
 void outlive_enclosing_job() {

@@ -41,16 +41,6 @@ class ProgramWaits {
   std::vector<std::uint64_t> representatives_;
 };
 
-/// Passes `gpus_of_local_callers` to a nested call without a cluster.
-inline constexpr const char* callers_gpus_variable = "GPL_CALLER_GPUS";
-
-/// Returns the GPUs of the enclosing job and of its callers, in the format of GPL_GPUS.
-std::string gpus_of_local_callers();
-
-/// Returns why a call without a cluster cannot get its GPUs before the enclosing job ends, or "".
-std::string format_local_deadlock(Requirement requirement,
-                                  const config::Configuration& configuration);
-
 /// A stopped job gets SIGTERM in every process. This one must outlive the program, to serve its
 /// clean-up and then cancel its calls.
 void outlive_enclosing_job();

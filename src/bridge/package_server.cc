@@ -17,13 +17,10 @@
 #include "gpl/cli/session.h"
 #include "gpl/client/actor_relay.h"
 #include "gpl/client/call_values.h"
-#include "gpl/client/callers_python.h"
 #include "gpl/client/function_calls.h"
 #include "gpl/client/prepared_calls.h"
-#include "gpl/client/private_queue.h"
 #include "gpl/jobspec/job_request.h"
 #include "gpl/peer/identity.h"
-#include "gpl/posix/this_process.h"
 #include "gpl/views/json.h"
 
 namespace gpl::bridge {
@@ -49,20 +46,17 @@ std::vector<std::string> changed_variables_in(const Json& asked) {
 }
 
 /// Makes the job for a request of the package, without its calls.
-Result<client::SubmissionRequest> package_job(const Json& asked, jobspec::Surroundings around,
-                                              bool has_cluster) {
+Result<client::SubmissionRequest> package_job(const Json& asked, jobspec::Surroundings around) {
   const CallerVariables variables(changed_variables_in(asked));
   Result<cli::ParsedOptions> options =
       cli::parse_options(jobspec::call_options, asked.at("words").get<std::vector<std::string>>());
   if (!options.ok()) return options.error();
   options.value().rest = {asked.at("name").get<std::string>()};
-  if (!has_cluster && asked.at("only_now")) options.value().values.erase("priority");
   around.here = asked.at("folder");
   if (::chdir(around.here.c_str()) != 0)
     return Error{Code::not_found,
                  "directory " + around.here + " does not exist or is not accessible"};
-  Result<client::SubmissionRequest> request =
-      jobspec::function_request(options.value(), around, has_cluster);
+  Result<client::SubmissionRequest> request = jobspec::function_request(options.value(), around);
   if (!request.ok()) return request;
   for (const Json& module : asked.value("modules", Json::array()))
     request.value().modules.push_back({"", module.at(0), module.at(1)});
@@ -115,54 +109,6 @@ FunctionCalls::Told package_events(PackageChannel& channel, std::uint64_t id) {
       [&channel, id](JobId job) { channel.send(id, PackageEvent::taken, job.value); }};
 }
 
-void greet_package(PackageChannel& channel, bool has_cluster, bool offers_queue = false) {
-  const Json abilities = {
-      {"protocol", wire::protocol},
-      {"queue_options", offers_queue ? Json(jobspec::queue_options()) : Json(nullptr)}};
-  channel.send(0, PackageEvent::hello, has_cluster ? 1 : 0, abilities.dump());
-  channel.flush();
-}
-
-/// Without a cluster, the process runs one job itself and exits.
-Status run_package_job_here(const jobspec::Surroundings& around, bool is_local) try {
-  // While it runs the job it does not see its input end.
-  posix::signal_when_parent_ends(SIGTERM);
-  const client::Voice voice{false};
-  PackageChannel channel(nullptr);
-  greet_package(channel, false,
-                !is_local && std::getenv("GPL_JOB_ID") == nullptr &&
-                    client::preferred_cluster(around.folders).empty());
-  std::vector<std::string> records = PackageChannel::read();
-  if (records.size() < 3) return success();
-  const Json asked = Json::parse(records.front());
-  const std::uint64_t id = asked.at("id");
-  Result<client::SubmissionRequest> job = package_job(asked, around, false);
-  Status ran = job.ok() ? success() : Status(job.error());
-  const std::string deadlock =
-      job.ok() ? format_local_deadlock(job.value().job.requirement, around.configuration) : "";
-  if (!deadlock.empty() && asked.at("only_now")) {
-    channel.send(id, PackageEvent::busy);
-    return success();
-  }
-  if (!deadlock.empty()) {
-    // The call is accepted, so that only a program that waits for it gets the error.
-    channel.send(id, PackageEvent::taken);
-    ran = Error{Code::busy, deadlock};
-  } else if (job.ok()) {
-    if (const std::string held = gpus_of_local_callers(); !held.empty())
-      job.value().job.spec.env.push_back({callers_gpus_variable, held});
-    client::choose_python(job.value(), false, voice);
-    ran = FunctionCalls(job.value(), package_calls(asked, std::move(records), job.value()),
-                        package_events(channel, id), voice)
-              .run_here(around.configuration, around.folders.state);
-  }
-  channel.send(id, PackageEvent::ended, 0,
-               ran.ok() ? "the call was cancelled" : ran.error().message);
-  return success();
-} catch (const Json::exception& error) {
-  return invalid_package_request(error);
-}
-
 /// Returns the ID of the session's peer if it is the one of this user's state directory.
 std::optional<PeerId> own_peer_of(const client::Session& session, const config::Folders& folders) {
   const auto* socket = std::get_if<std::string>(&session.peer_place());
@@ -173,7 +119,7 @@ std::optional<PeerId> own_peer_of(const client::Session& session, const config::
   return identity->peer;
 }
 
-/// Serves the requests of one Python program through a cluster.
+/// Serves the requests of one Python program.
 class PackageServer {
  public:
   /// `session` must outlive it.
@@ -187,7 +133,12 @@ class PackageServer {
 
   Status serve() {
     outlive_enclosing_job();
-    greet_package(channel_, true);
+    channel_.send(0, PackageEvent::hello,
+                  session_.is_child_peer()      ? 2
+                  : session_.is_private_queue() ? 1
+                                                : 0,
+                  to_text({{"protocol", wire::protocol}}));
+    channel_.flush();
     bool has_input = false;
     posix::Watch input;
     Result<posix::Watch> watch =
@@ -290,9 +241,9 @@ class PackageServer {
       changed_variables_ = std::move(changed);
       prepared_.invalidate();
     }
-    const auto prepared =
-        waited ? waited.mapped()
-               : prepared_.prepare(key, [&] { return package_job(asked, around_, true); });
+    const auto prepared = waited
+                              ? waited.mapped()
+                              : prepared_.prepare(key, [&] { return package_job(asked, around_); });
     if (!prepared.ok()) return prepared.error();
     if (records.size() < 3) return wait(id, prepared.value());
     client::SubmissionRequest job = *prepared.value();
@@ -308,6 +259,11 @@ class PackageServer {
     const bool is_pipelined =
         asked.value("pipelines", false) && list.files.empty() && may_pipeline(key);
     list.is_in_burst = is_pipelined && open_.size() >= min_backlog_calls;
+    list.is_alone = asked.contains("group") ||
+                    (!asked.value("pipelines", false) && !asked.contains("detached") &&
+                     list.batch == 0 && std::ranges::all_of(open_, [](const auto& each) {
+                       return each.second.actor != 0 || each.second.calls->is_answered();
+                     }));
     list.is_in_burst ? burst_.add() : burst_.send();
     // An earlier call has brought the list of packages.
     if (std::exchange(last_prepared_, prepared.value()) == prepared.value() && list.is_in_burst)
@@ -462,14 +418,12 @@ int serve_package(const client::ClusterChoice& cluster, const client::Voice& voi
     PackageChannel(nullptr).send(0, PackageEvent::ended, 0, session.error().message);
     return cli::exit_failed;
   }
-  const Status served = session.value() == nullptr
-                            ? run_package_job_here(around.value(), cluster.local)
-                            : PackageServer(std::move(around).value(), *session.value()).serve();
-  // Without a cluster or after an error, the caller normally continues, and waits for this process.
+  const Status served = PackageServer(std::move(around).value(), *session.value()).serve();
+  // After an error, the caller normally continues, and waits for this process.
   pollfd input{STDIN_FILENO, POLLIN, 0};
   const bool has_closed =
       served.ok() || (::poll(&input, 1, 0) > 0 && (input.revents & POLLHUP) != 0);
-  remove_abandoned_values(session.value() != nullptr && has_closed ? caller : 0);
+  remove_abandoned_values(has_closed ? caller : 0);
   return served.ok() ? 0 : cli::complain_for("python", served.error(), cli::exit_failed);
 }
 

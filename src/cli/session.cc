@@ -10,12 +10,10 @@
 #include <utility>
 
 #include "gpl/cli/output.h"
-#include "gpl/client/private_queue.h"
 #include "gpl/client/submission.h"
 #include "gpl/config/folders.h"
 #include "gpl/config/project_file.h"
 #include "gpl/core/text.h"
-#include "gpl/migrate/format_1.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 
@@ -31,21 +29,7 @@ Result<config::Folders> own_folders() {
         state);
     (void)config::use_state_folder(state);  // else it is said again
   }
-  // Runs without a cluster have a history on machines where no worker is ever started.
-  static bool has_migrated = false;
-  if (folders.ok() && !std::exchange(has_migrated, true))
-    migrate::migrate_local_runs(folders.value().state, complain);
   return folders;
-}
-
-std::string format_needs_cluster(const ParsedOptions& options) {
-  const Result<config::Folders> folders = config::user_folders();
-  const std::string obstacle =
-      folders.ok() && !options.has("local") ? client::private_queue_obstacle(folders.value()) : "";
-  return " needs a cluster" +
-         (obstacle.empty() ? "" : ", and gpl starts no private queue because " + obstacle) +
-         ". Run 'gpl worker --detach' to start one on this machine" +
-         (options.has("local") ? ", and omit --local" : "");
 }
 
 Result<config::Configuration> own_configuration(const config::Folders& folders) {

@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <optional>
 
+#include "gpl/config/caller_variables.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/spawn.h"
 #include "gpl/probe/glob.h"
@@ -25,39 +26,16 @@ constexpr std::string_view gpu_settings =
     "NCCL_* RCCL_* CUDA_MPS_PIPE_DIRECTORY CUDA_MPS_LOG_DIRECTORY HSA_OVERRIDE_GFX_VERSION* "
     "HSA_ENABLE_DXG_DETECTION ZE_ENABLE_ALT_DRIVERS";
 
-/// These describe the worker's own session, allocation or Python, or gpl sets them for each job.
-constexpr std::string_view worker_only_variables =
-    "GPL_* SLURM* SBATCH_* SRUN_* SALLOC_* PBS_* LSB_* KUBE* PMIX_* ENVIRONMENT "
-    "_* BASH* ENV PS? PROMPT_COMMAND SHLVL PWD OLDPWD HOME USER LOGNAME SHELL HOSTNAME MAIL PATH "
-    "LANG TMP TEMP TMPDIR TERM* COLORTERM COLUMNS LINES LS_COLORS TMUX* STY DISPLAY "
-    "WAYLAND_DISPLAY XAUTHORITY SSH_* SUDO_* GPG_* KRB5CCNAME XDG_* DBUS_* NOTIFY_SOCKET "
-    "INVOCATION_ID JOURNAL_STREAM LD_* DYLD_* PYTHON* VIRTUAL_ENV* CONDA_* "
-    "*_VISIBLE_DEVICES GPU_DEVICE_ORDINAL ZE_AFFINITY_MASK CUDA_DEVICE_ORDER NCCL_COMM_ID "
-    "DRI_PRIME MESA_VK_DEVICE_SELECT_FORCE_DEFAULT_DEVICE "
-    "MASTER_ADDR MASTER_PORT RANK LOCAL_RANK NODE_RANK WORLD_SIZE LOCAL_WORLD_SIZE";
-
-/// Each applies to one word of a name, so TOKENIZERS_PARALLELISM is not a credential.
-constexpr std::string_view credential_words =
-    "*token *tokens *secret *secrets *key *keys *password *passwd *passphrase pass pwd pat "
-    "credential* *auth authorization jwt ticket cookie dsn webhook connection";
-/// These match a whole value in lower case: a URL with a login, and connection strings.
-constexpr std::string_view credential_values = "*://*@* *password=* *key=* *token=* *gpl-ticket-*";
-
 bool matches_listed_glob(std::string_view globs, std::string_view name) {
   return std::ranges::any_of(split(globs, ' '),
                              [&](std::string_view glob) { return probe::matches(glob, name); });
 }
 
-bool looks_like_credential(std::string_view name) {
-  const std::string lower = to_lower(name);
-  return std::ranges::any_of(split(lower, '_'), [](std::string_view word) {
-    return matches_listed_glob(credential_words, word);
-  });
-}
-
+/// The worker's Python, language and shell are not the job's.
 bool is_site_variable(std::string_view name, std::string_view value) {
-  return !matches_listed_glob(worker_only_variables, name) && !looks_like_credential(name) &&
-         !matches_listed_glob(credential_values, to_lower(value));
+  return (name == "SCRATCH" || !describes_session(name, value)) &&
+         !matches_listed_glob("_* BASH* LANG PYTHON*", name) && !is_credential(name, value) &&
+         !is_credential(name, "any value");  // A worker keeps a numeric password too.
 }
 
 bool holds_gpu_driver(std::string_view directory) {

@@ -19,7 +19,7 @@ std::string find_exclusion(const Configuration& configuration, RuntimeUser user,
     return "the system worker does not use Docker, because access to it amounts to root";
   if (listed && std::ranges::count(*listed, runtime) == 0)
     return "container_runtimes in gpl.toml does not list it";
-  if (user == RuntimeUser::local_run || is_apptainer_like(runtime)) return "";
+  if (user == RuntimeUser::private_queue || is_apptainer_like(runtime)) return "";
   if (is_docker && !listed)
     return "a worker uses Docker only if container_runtimes in gpl.toml lists it";
   if (configuration.isolate_jobs == true)

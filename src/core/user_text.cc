@@ -71,16 +71,4 @@ bool is_variable_name(std::string_view name) {
          std::ranges::all_of(name, [](char c) { return is_alphanumeric(c) || c == '_'; });
 }
 
-bool looks_secret(std::string_view name) {
-  const std::string lower = to_lower(name);
-  // TOKENIZERS_PARALLELISM and MAX_TOKENS are not secret.
-  if (lower.find("passw") != lower.npos || lower.find("secret") != lower.npos ||
-      lower.ends_with("token"))
-    return true;
-  return std::ranges::any_of(split(lower, '_'), [](std::string_view part) {
-    return std::ranges::count(split("token key apikey pass pwd pat credentials auth", ' '), part) >
-           0;
-  });
-}
-
 }  // namespace gpl

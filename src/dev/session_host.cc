@@ -24,6 +24,7 @@
 #include "gpl/posix/file.h"
 #include "gpl/posix/mount_namespace.h"
 #include "gpl/posix/privileges.h"
+#include "gpl/posix/process_info.h"
 #include "gpl/posix/spawn.h"
 #include "gpl/posix/this_process.h"
 #include "gpl/probe/machine.h"
@@ -123,8 +124,11 @@ Result<std::string> prepare_logins(const std::string& name, const std::string& d
   ::setenv("SHELL", shell.value().c_str(), 1);
   if (Status put = put_file(directory + "/pid", std::to_string(::getpid())); !put.ok())
     return put.error();
-  const std::string nul(1, '\0');
-  if (Status put = put_file(directory + "/variables", joined(probe::own_environment(), nul));
+  // The initial variables can hold secrets, so logins read them from this process if possible.
+  const std::vector<std::string> initial = posix::process_environment(::getpid()).value_or({});
+  std::vector<std::string> changed = probe::own_environment();
+  std::erase_if(changed, [&](const auto& entry) { return std::ranges::count(initial, entry) > 0; });
+  if (Status put = put_file(directory + "/variables", joined(changed, std::string(1, '\0')));
       !put.ok())
     return put.error();
   return joined(warnings, ". ");
@@ -156,7 +160,7 @@ Status prepare_session(const std::string& name, const std::string& directory,
                   joined({user, host_key.value(), work, joined(warnings, ". ")}, nul));
 }
 
-Status restore_job_variables(const std::string& directory) {
+Status restore_job_variables(const std::string& directory, bool needs_all = true) {
   const Result<std::string> variables = read_file(directory + "/variables");
   if (!variables.ok()) return variables.error();
   const std::string own_path = variable("PATH");
@@ -165,7 +169,16 @@ Status restore_job_variables(const std::string& directory) {
     if (const std::string name = entry.substr(0, entry.find('='));
         name.ends_with("_VISIBLE_DEVICES"))
       ::unsetenv(name.c_str());
-  for (const std::string_view entry : split(variables.value(), '\0')) {
+  const auto host = number_in<pid_t>(read_file(directory + "/pid").value_or(""));
+  auto initial = posix::process_environment(host.value_or(0));
+  if (!initial.ok() && initial.error().code != Code::unsupported && needs_all)
+    return Error{Code::io, "cannot read the session's variables: " + initial.error().message};
+  std::vector<std::string> entries = std::move(initial).value_or({});
+  std::erase_if(entries, [](const std::string& entry) {
+    return entry.starts_with("PORT=") || entry.starts_with("GPL_PORT=");
+  });
+  for (const std::string_view entry : split(variables.value(), '\0')) entries.emplace_back(entry);
+  for (const std::string_view entry : entries) {
     const std::string name(entry.substr(0, entry.find('=')));
     if (name != entry && name != "TERM" && !name.starts_with("SSH_"))
       ::setenv(name.c_str(), std::string(entry.substr(name.size() + 1)).c_str(), 1);
@@ -268,7 +281,7 @@ Result<int> enter_image(const std::string& directory, const std::vector<std::str
       command.is_login && server.ends_with("/sftp-server") && ::access(server.c_str(), X_OK) == 0) {
     const std::string inside = read_file(directory + "/sftp_command").value_or("");
     if (inside.empty()) {
-      if (restore_job_variables(directory).ok() &&
+      if (restore_job_variables(directory, false).ok() &&
           ::chdir(variable("GPL_SESSION_WORK").c_str()) == 0) {
         char* no_variables[] = {nullptr};  // the image's would select its libraries
         ::execle(server.c_str(), server.c_str(), nullptr, no_variables);

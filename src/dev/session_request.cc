@@ -7,6 +7,7 @@
 #include "gpl/attempt/task_lines.h"
 #include "gpl/client/fetch_attachment.h"
 #include "gpl/client/private_queue.h"
+#include "gpl/config/caller_variables.h"
 #include "gpl/core/grid.h"
 #include "gpl/core/job_fields.h"
 #include "gpl/jobspec/ignored_options.h"
@@ -33,7 +34,8 @@ void inherit_job(JobDescription& job, const client::ChosenJob& origin) {
   const JobDescription& old = *origin.job.description;
   JobSpec& spec = job.spec;
   copy_fields(FieldUse::session, old, job);
-  spec.env.insert(spec.env.begin(), old.spec.env.begin(), old.spec.env.end());
+  if (old.spec.variables_tree->empty())
+    spec.env.insert(spec.env.begin(), old.spec.env.begin(), old.spec.env.end());
   // Another user's job must not choose local paths.
   if (origin.job.is_own) {
     spec.stage = old.spec.stage;
@@ -149,14 +151,16 @@ Result<JobId> submit_session_from(client::Session& peer, const client::ChosenJob
   const JobDescription& old = *origin.job.description;
   JobDescription& job = submission.value().job;
   const Requirement requested = job.requirement;
+  wire::RerunJob request{id.value(), origin.job.id};
+  request.caller = job.spec.caller;
   inherit_job(job, origin);
   job.requirement = merge_requirements(job.requirement, requested, options);
   make_session(job.spec, name);
   read.value().job = job;
   jobspec::warn_of_ignored_options(read.value(), jobspec::RunMode::detached);
-  wire::RerunJob request{id.value(), origin.job.id};
   request.description = Boxed(job);
   request.shell = client::shell_for(peer);
+  if (!*request.shell) config::restrict_variables(**request.caller, job);
   request.secrets = submission.value().secrets;
   client::NotTaken progress(peer, nullptr, voice);
   const Result<wire::Submitted> submitted = peer.ask_for<wire::Submitted>(request);
@@ -175,6 +179,8 @@ Result<JobId> submit_session_from(client::Session& peer, const client::ChosenJob
             (job.has_lines && *old.line_use == LineUse::argument ? " \"$GPL_TASK_LINE\"" : ""));
   if (job.checkpoint && !*job.checkpoint->resumes)
     voice.complain("warning: " + name_of_job(origin.job.id) + " has no saved checkpoint");
+  if (!old.spec.variables_tree->empty())
+    voice.complain("warning: that job's variables are no longer stored, so the session has yours");
   for (const std::string& secret : old.spec.secrets)
     if (std::ranges::count(job.spec.secrets, secret) == 0)
       voice.complain("warning: secrets are not stored, so the session lacks that job's --secret " +

@@ -17,6 +17,9 @@ class Conductor {
   void lose(std::uint32_t node);
   /// The gang is being ended from outside: what fails from now on has not failed first.
   void interrupt();
+  /// Stops all nodes with exit code 125.
+  void give_up(std::string why);
+  bool is_decided() const { return is_decided_; }
   /// Restarts the start timeout, unless all nodes have connected.
   void extend_start();
   bool are_all_idle() const { return idle_.size() == plan_.peers.size(); }
@@ -34,7 +37,6 @@ class Conductor {
   void offer_port();
   void take_site(std::uint32_t node, const std::optional<wire::NodeSite>& site);
   void take_end(std::uint32_t node, const wire::in_gang::Over& over);
-  void give_up(std::string why);
   std::string timeout_message() const;
   std::string who_is_missing(Duration waited, const char* source) const;
 

@@ -1,5 +1,6 @@
 #include "gang/launchers.h"
 
+#include <fcntl.h>
 #include <net/if.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -81,6 +82,8 @@ std::vector<LauncherRow> launcher_rows() {
         // Each node has devices and paths of its own.
         {{"HYDRA_HOST_FILE", "{machinefile}"},
          {"I_MPI_HYDRA_HOST_FILE", "{machinefile}"},
+         // Intel MPI ignores the counts in that file.
+         {"I_MPI_PERHOST", "{ranks_per_node}"},
          {"HYDRA_ENV", "none"},
          {"FI_TCP_IFACE", "{interface}"}},
         "PMI_RANK"},
@@ -141,11 +144,16 @@ std::string path_of(const std::string& program, posix::Command around) {
   return found.failure.errno_value == 0 ? found.path : "";
 }
 
-/// Debian's mpirun is a link to either kind.
+/// Debian's mpirun is a link to either kind. Intel's is a script that runs mpiexec.hydra.
 LauncherRow row_of(const std::string& program, const posix::Command& around) {
   namespace fs = std::filesystem;
+  constexpr std::size_t max_script_bytes = std::size_t{64} << 10U;
   std::error_code none;
-  for (const fs::path& path : {fs::canonical(path_of(program, around), none), fs::path(program)})
+  fs::path real = fs::canonical(path_of(program, around), none);
+  if (real.filename() == "mpirun" &&
+      posix::read_file_at(AT_FDCWD, real, max_script_bytes).value_or("").contains("I_MPI_"))
+    real = "mpiexec.hydra";
+  for (const fs::path& path : {real, fs::path(program)})
     for (const LauncherRow& row : launcher_rows())
       if (std::count(row.names.begin(), row.names.end(), path.filename().string()) > 0) return row;
   return launcher_rows().front();
@@ -384,23 +392,14 @@ bool trains_with_lightning(const ProgramScan& program) {
           program.mentions("Fabric("));
 }
 
-/// For a command without a known launcher.
-std::string advice_for(const ProgramScan& program) {
-  const std::string& shell = program.shell_code();
-  const auto has = [&](std::string_view text) { return shell.find(text) != std::string::npos; };
-  const std::string separate = ", so each node may train its own copy. To join them, pass ";
-  if ((has("accelerate launch") || has("accelerate.commands.launch")) && !has("machine_rank") &&
-      !has("machine-rank"))
-    return "the job runs 'accelerate launch' without --machine_rank" + separate +
-           "--launcher accelerate";
-  if ((has("\ndeepspeed ") || has("&& deepspeed ") || has("-c deepspeed ") ||
-       has("exec deepspeed ")) &&
-      !has("--hostfile"))
-    return "the job runs 'deepspeed' without a list of hosts" + separate + "--launcher deepspeed";
-  if (trains_with_lightning(program) && program.mentions("Trainer(") &&
-      !program.mentions("num_nodes") && !program.mentions("Trainer(**"))
-    return "warning: the job's Trainer has no num_nodes" + separate + lightning_num_nodes;
-  return "";
+/// With these, a torchrun anywhere in a plain command joins the other nodes. Each process that gpl
+/// starts is one of torchrun's nodes.
+Settings torchrun_settings(const wire::GangPlan& plan, std::uint32_t per_node) {
+  Settings all = {{"PET_NNODES", "{ranks}"},
+                  {"PET_NODE_RANK", "{rank}"},
+                  {"PET_NPROC_PER_NODE", std::to_string(std::max(plan.gpus / per_node, 1U))}};
+  std::ranges::copy(row_of("torchrun", {}).launcher.env, std::back_inserter(all));
+  return all;
 }
 
 /// MPI takes one directory for all nodes, but each node's copy of the job has another path. Without
@@ -437,32 +436,49 @@ std::vector<std::string> launcher_names() {
   return names;
 }
 
-std::string separate_world_warning(pid_t pid) {
+std::string find_separate_world(pid_t pid) {
   const std::vector<std::string> variables = posix::searchable_environment(pid);
   const auto are_equal = [&](const char* world_size, const char* local_size) {
     const auto size = posix::value_in(variables, world_size);
     return size && size == posix::value_in(variables, local_size);
   };
-  const auto warning = [](const std::string& launcher) {
-    return "warning: " + launcher +
-           " has started all its ranks on one node, so each node may run its own copy. To join "
-           "them, pass --launcher " +
-           launcher + ". If they are independent, pass --launcher plain";
+  const auto local = [](const std::string& launcher) {
+    return format_separate_worlds(launcher + " has started all its ranks on one node",
+                                  "pass --launcher " + launcher);
   };
-  if (posix::value_in(variables, "TORCHELASTIC_RUN_ID") &&
-      are_equal("WORLD_SIZE", "LOCAL_WORLD_SIZE"))
-    return warning(posix::value_in(variables, "ACCELERATE_MIXED_PRECISION") ? "accelerate"
-                                                                            : "torchrun");
-  if (are_equal("WORLD_SIZE", "LOCAL_SIZE")) return warning("deepspeed");
-  if (are_equal("OMPI_COMM_WORLD_SIZE", "OMPI_COMM_WORLD_LOCAL_SIZE")) return warning("openmpi");
-  if (are_equal("PMI_SIZE", "MPI_LOCALNRANKS")) return warning("mpich");
+  const bool is_elastic = posix::value_in(variables, "TORCHELASTIC_RUN_ID").has_value();
+  if (is_elastic && are_equal("WORLD_SIZE", "LOCAL_WORLD_SIZE"))
+    return posix::value_in(variables, "ACCELERATE_MIXED_PRECISION")
+               ? local("accelerate")
+               : format_separate_worlds("torchrun has started all its ranks on one node",
+                                        "remove its options --nnodes and --standalone");
+  if (is_elastic) return "";
+  // It would wait for the other nodes at a rendezvous that they cannot reach.
+  if (const auto arguments = posix::process_arguments(pid).value_or({});
+      arguments.size() > 1 && base_name(arguments[1]) == "torchrun" &&
+      std::ranges::count(
+          arguments.begin(),
+          std::ranges::find_if(arguments, [](const auto& each) { return each.ends_with(".py"); }),
+          "--standalone") > 0)
+    return format_separate_worlds("torchrun runs with --standalone", "remove that option");
+  // Without GPUs, accelerate heeds WORLD_SIZE only with --cpu.
+  if (posix::value_in(variables, "ACCELERATE_USE_CPU") == "False" &&
+      posix::value_in(variables, "GPL_GPUS").value_or("").empty())
+    return local("accelerate");
+  if (are_equal("WORLD_SIZE", "LOCAL_SIZE")) return local("deepspeed");
+  if (are_equal("OMPI_COMM_WORLD_SIZE", "OMPI_COMM_WORLD_LOCAL_SIZE")) return local("openmpi");
+  if (are_equal("PMI_SIZE", "MPI_LOCALNRANKS")) return local("mpich");
   if (is_mpi_singleton(pid))
-    return "warning: the job has loaded MPI, but each process is rank 0 of its own world. To join "
-           "them, start the command with mpirun. If they are independent, pass --launcher plain";
+    return format_separate_worlds("the job has loaded MPI, but each process is rank 0 of 1",
+                                  "start the command with mpirun");
   if (!is_lone_jax_rank(pid)) return "";
-  return "warning: the job has loaded JAX without the variables that connect its nodes, so each "
-         "may run its own copy. To set them, pass --framework jax. If it needs none, pass "
-         "--launcher plain";
+  return format_separate_worlds("the job has loaded JAX without the variables that connect nodes",
+                                "pass --framework jax");
+}
+
+std::string format_separate_worlds(const std::string& evidence, const std::string& remedy) {
+  return evidence + ", so each node runs its own copy. To join them, " + remedy +
+         ". If they are independent, pass --launcher plain";
 }
 
 Result<NodeWork> work_of(const wire::GangPlan& plan, const wire::in_gang::Go& go,
@@ -491,10 +507,9 @@ Result<NodeWork> work_of(const wire::GangPlan& plan, const wire::in_gang::Go& go
   work.is_plain = row.names == launcher_rows().front().names;
   // mpi4py would take the variables that JAX needs for a real MPI launcher's.
   work.uses_jax = plan.needs_jax || (program.imports("jax") && !program.imports("mpi4py"));
-  if (work.is_plain && gang.launcher.empty() && go.sites.size() > 1) {
-    work.advice = advice_for(program);
-    work.uses_lightning = trains_with_lightning(program);
-  }
+  work.must_be_one_world = *gang.is_one_world && !gang.own && go.sites.size() > 1 &&
+                           (work.is_plain || row.names[0] == "torchrun");
+  work.uses_lightning = work.must_be_one_world && work.is_plain && trains_with_lightning(program);
   if (row.is_adapted) work.adapted_launcher = row.names[0];
   if (Status furnished = furnish(folder, work.hosts, per_node); !furnished.ok())
     return furnished.error();
@@ -521,6 +536,10 @@ Result<NodeWork> work_of(const wire::GangPlan& plan, const wire::in_gang::Go& go
   go_past_proxies(base, values["hosts"]);
   if (posix::value_in(base.environment, "OMP_NUM_THREADS") == std::to_string(plan.cpus))
     set_variable(base, "OMP_NUM_THREADS", std::to_string(std::max(plan.cpus / per_node, 1U)));
+  if (work.must_be_one_world && work.is_plain) {
+    row.launcher.env = torchrun_settings(plan, per_node);
+    values["python_wrapper"] = "";
+  }
   const Settings settings = settings_of(row.launcher, command, work.uses_jax);
   const std::uint32_t count = runs == Runs::each_rank                     ? per_node
                               : runs == Runs::each_node || plan.node == 0 ? 1

@@ -33,15 +33,16 @@ struct NodeWork {
   std::vector<std::string> hosts;  ///< what the nodes are called, on each alike
   bool restarts_ranks = false;     ///< its launcher was told to
   bool is_plain = false;           ///< gpl knows of no launcher in the command
+  bool must_be_one_world = false;  ///< the job fails if its nodes are seen not to cooperate
   bool uses_jax = false;
   bool uses_lightning = false;        ///< by its code, in a plain job on several nodes
   std::string adapted_launcher = {};  ///< that gpl stands in for, if any
-  std::string advice = {};            ///< for the user, if the nodes would probably not cooperate
   std::string directory_link = {};    ///< a shared link, which the node must remove
 };
 
-/// Returns a warning if the process is a rank of a world that includes no other node, or "".
-std::string separate_world_warning(pid_t pid);
+/// Returns a message if the process is a rank of a world that includes no other node, or "".
+std::string find_separate_world(pid_t pid);
+std::string format_separate_worlds(const std::string& evidence, const std::string& remedy);
 
 /// Writes what launchers read and run into `folder`.
 Result<NodeWork> work_of(const wire::GangPlan& plan, const wire::in_gang::Go& go,

@@ -73,7 +73,7 @@ class Node {
     restart_start_timeout();
     loop_.run();
     see_the_rest_out();
-    if (conductor_ && work_ && status_ == 0) warn_of_separate_copies();
+    if (conductor_ && work_ && status_ == 0) check_cooperation();
     (void)posix::remove_tree_at(AT_FDCWD, folder_);  // mostly with the attempt's, too
     forget_work();
     if (const std::string word = conductor_ ? conductor_->last_word() : ""; !word.empty())
@@ -98,21 +98,25 @@ class Node {
   /// What the commands have left running has as long as it has under a guard, and may write on.
   void see_the_rest_out() {
     has_left_ = true;
-    std::string notice;
+    std::optional<posix::LeftoverProcesses> leftovers;
     if (!stops_ && has_processes()) {
-      posix::LeftoverProcesses leftovers(command_.working_folder, project());
+      leftovers.emplace(command_.working_folder, project(), status_ == 0);
       const Moment linger_until = loop_.now() + posix::LeftoverProcesses::linger;
-      while (!stops_ && has_processes() && leftovers.should_wait() &&
-             (!is_interrupted_ || loop_.now() < linger_until))
+      while (!stops_ && has_processes() && leftovers->should_wait() &&
+             (!is_interrupted_ || loop_.now() < linger_until)) {
+        advise(leftovers->take_wait_notice());
         wait_for_processes(loop_.now() + posix::LeftoverProcesses::poll_interval);
-      if (has_processes()) notice = leftovers.format_kill_notice();
+      }
+      has_processes() ? leftovers->note_kill() : leftovers.reset();
     }
     if (!stops_) posix::signal_all(posix::descendants(false), SIGTERM);
     wait_for_processes(stops_ ? kill_at_ : loop_.now() + posix::LeftoverProcesses::kill_grace);
     if (const char* temp = std::getenv("TMPDIR"); temp != nullptr && stops_ && has_processes())
       (void)posix::replace_file_at(AT_FDCWD, temp + std::string(wire::ranks_killed_marker), "");
     posix::signal_all(posix::descendants(false), SIGKILL);
-    advise(notice);
+    if (!leftovers) return;
+    advise(leftovers->format_kill_notice());
+    if (status_ == 0 && leftovers->has_lost_work()) status_ = W_EXITCODE(125, 0);
   }
 
   void forget_work() {
@@ -208,9 +212,12 @@ class Node {
     if (!work.ok()) return end_command({W_EXITCODE(125, 0), {}, true, work.error().message});
     work_ = std::move(work).value();
     go_ = go;
-    if (plan_.node == 0) advise(work_->advice);
-    if (plan_.node == 0 && lacks_launcher() && work_->advice.empty())
-      world_watch_.emplace(loop_, separate_world_warning);
+    if (conductor_ && work_->must_be_one_world)
+      world_watch_.emplace(loop_, [this](pid_t pid) {
+        std::string why = has_left_ || conductor_->is_decided() ? "" : find_separate_world(pid);
+        if (!why.empty()) conductor_->give_up(std::move(why));
+        return std::string();
+      });
     if (work_->uses_jax && go.sites.size() > 1 && plan_.gpus == 0)
       advise(resolve_own_name_to(go.sites[plan_.node].address, folder_));
     // Lightning's log may be redirected.
@@ -219,11 +226,6 @@ class Node {
                    "Lightning has not logged its start. If the job hangs, pass "
                    "--ranks-per-node with the Trainer's number of devices");
     for (const NodeWork::Process& process : work_->processes) start(process);
-  }
-
-  /// Whether the job has several nodes, and a launcher was neither named nor detected.
-  bool lacks_launcher() const {
-    return work_ && work_->is_plain && plan_.gang.launcher.empty() && plan_.peers.size() > 1;
   }
 
   void advise(const std::string& text) const {
@@ -237,16 +239,16 @@ class Node {
   }
 
   /// After a successful run, in which the nodes may not have cooperated.
-  void warn_of_separate_copies() const {
+  void check_cooperation() {
     const std::string marker = folder_ + stand_ins_folder + stand_in_marker;
     if (!work_->adapted_launcher.empty() && ::access(marker.c_str(), F_OK) != 0)
       advise("the job did not run " + work_->adapted_launcher +
              " from gpl's PATH, so each node may have trained its own copy. Call it by its name "
              "alone, and do not activate an environment in the job");
-    if (work_->uses_lightning && !has_seen_lightning_ && work_->advice.empty())
-      advise(
-          "Lightning did not log a distributed start, so each node may have trained its own "
-          "copy. Check the Trainer's num_nodes");
+    if (!has_fitted_ || has_seen_lightning_) return;
+    advise(format_separate_worlds("Lightning has trained without a distributed start",
+                                  std::string("give the Trainer ") + lightning_num_nodes));
+    status_ = W_EXITCODE(125, 0);
   }
 
   void start(const NodeWork::Process& process) {
@@ -269,10 +271,9 @@ class Node {
             }
             if (wrote->bytes.find("All distributed processes registered") != std::string::npos)
               lightning_advice_.cancel();
-            // The Trainer may be in an installed package, which the scan does not read.
-            if (is_watched && lacks_launcher() &&
-                wrote->bytes.find("`Trainer.fit` stopped") != std::string::npos)
-              work_->uses_lightning = true;
+            if (is_watched && work_->must_be_one_world &&
+                wrote->bytes.contains("`Trainer.fit` stopped"))
+              has_fitted_ = true;
             // How a launcher takes its own SIGTERM would bury what the ranks have said.
             if (rank || !stops_ || !has_seen_ranks_) lines.add(*wrote);
             return children_.at(call).obey(Took{wrote->bytes.size()});
@@ -489,9 +490,10 @@ class Node {
   std::uint32_t round_ = 0;
   int status_ = 0;
   bool stops_ = false;
-  bool is_interrupted_ = false;  ///< leftover processes then get no extra time
-  bool has_seen_ranks_ = false;  ///< of a launcher
-  bool has_seen_lightning_ = false;
+  bool is_interrupted_ = false;      ///< leftover processes then get no extra time
+  bool has_seen_ranks_ = false;      ///< of a launcher
+  bool has_seen_lightning_ = false;  ///< its distributed start
+  bool has_fitted_ = false;          ///< Lightning has logged the end of its training
   bool is_idle_ = false;
   bool has_left_ = false;
   Moment kill_at_;

@@ -75,8 +75,10 @@ bool chooses_distribution(const Arguments& arguments) {
                                                                : variable("XDG_CACHE_HOME");
   const std::string home =
       variable("HF_HOME").empty() ? cache + "/huggingface" : variable("HF_HOME");
+  const std::string callers = variable("_GPL_ACCELERATE_CONFIG");
   const std::string path =
-      find_option(arguments, "--config_file").value_or(home + "/accelerate/default_config.yaml");
+      find_option(arguments, "--config_file")
+          .value_or(callers.empty() ? home + "/accelerate/default_config.yaml" : callers);
   const std::string text = read_settings(path);
   // YAML or JSON.
   constexpr std::string_view key = "distributed_type";

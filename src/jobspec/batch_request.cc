@@ -11,7 +11,6 @@
 #include "gpl/jobspec/env_file.h"
 #include "gpl/jobspec/input_warnings.h"
 #include "gpl/jobspec/project_defaults.h"
-#include "gpl/slurm/submit/batch_export.h"
 #include "gpl/slurm/submit/batch_translation.h"
 #include "gpl/slurm/syntax/batch_directives.h"
 
@@ -44,7 +43,7 @@ Result<JobRequest> request_for_script(std::span<const cli::OptionRow> table,
   Result<slurm::BatchOptions> translated =
       slurm::translate_batch_script(text, file, flags, here.value());
   if (!translated.ok()) return translated.error();
-  auto& [options, batch, notes, hosts, requeues, is_exclusive, stop, min_nodes, has_export] =
+  auto& [options, batch, notes, hosts, requeues, is_exclusive, stop, min_nodes, inherits] =
       translated.value();
   options.rest = flags.rest;
   // The translation depends on these, so only the script and the flags can set them.
@@ -64,9 +63,7 @@ Result<JobRequest> request_for_script(std::span<const cli::OptionRow> table,
   if (Status permitted = check_request_kind(asked.value().job); !permitted.ok())
     return permitted.error();
   asked.value().attachments[std::string(attempt::script_path)] = text;
-  if (std::string note = slurm::withheld_variables_note(asked.value().job.spec);
-      !has_export && !note.empty())
-    notes.push_back(std::move(note));
+  if (!inherits) asked.value().job.spec.caller->emplace();
   for (const std::string& note : notes) client::Voice(options.has("quiet")).say(note);
   if (min_nodes > 0)
     asked.value().with_nodes = [table, flags, text, least = min_nodes](std::uint32_t nodes) {
@@ -136,6 +133,7 @@ Result<JobRequest> read_in_place_request(const slurm::InPlaceJob& job, std::stri
   if (Status applied = slurm::apply_scheduling(script, asked.value().job); !applied.ok())
     return applied.error();
   asked.value().job.spec.batch = Boxed<BatchScript>(std::move(script.batch));
+  asked.value().job.spec.caller->emplace();  // It has `environment_secret` instead.
   apply_signal(script.stop, asked.value().job.spec);
   asked.value().attachments[std::string(attempt::script_path)] = job.script;
   asked.value().warnings = std::move(script.notes);

@@ -87,14 +87,12 @@ bool request_common_gpus(client::Session& session, JobDescription& job) {
 
 }  // namespace
 
-void size_batch_job(client::Session* session, const JobRequest& request, JobDescription& job,
+void size_batch_job(client::Session& session, const JobRequest& request, JobDescription& job,
                     const client::Voice& voice) {
-  if (session != nullptr && request.with_nodes) spread_over_nodes(*session, request, job, voice);
+  if (request.with_nodes) spread_over_nodes(session, request, job, voice);
   const Requirement& needs = job.requirement;
   if (!*needs.is_exclusive || needs.gpus > 0 || request.options.has("gpus")) return;
-  if (session == nullptr)
-    voice.say("--exclusive reserves nothing without a worker. To use GPUs, pass --gpus");
-  else if (!request_common_gpus(*session, job))
+  if (!request_common_gpus(session, job))
     voice.say("warning: --exclusive gives the job " +
               counted(static_cast<std::uint64_t>(needs.gpus), "GPU") +
               " on each node, because not every machine has more available. To choose the number, "

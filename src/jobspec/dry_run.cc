@@ -4,6 +4,7 @@
 #include <map>
 
 #include "gpl/cli/output.h"
+#include "gpl/client/caller_state.h"
 #include "gpl/client/callers_python.h"
 #include "gpl/client/job_grid.h"
 #include "gpl/client/project_layout.h"
@@ -193,6 +194,8 @@ std::string travel_text(const JobDescription& job, artifact::Selection selection
                     {"files", list_of(selection.entries, views::file_json)},
                     {"options", list_of(origins, origin_json)},
                     {"skipped_defaults", skipped_json(skipped)},
+                    {"withheld",
+                     *job.spec.caller ? Json((*job.spec.caller)->withheld) : Json::array()},
                     {"task_count", count_tasks(job.shape)},
                     {"tasks", tasks.json},
                     {"inputs", list_of(*job.spec.inputs,
@@ -201,11 +204,11 @@ std::string travel_text(const JobDescription& job, artifact::Selection selection
                                                      {"path", relative_path(input.path)},
                                                      {"name", relative_path(input.name)}};
                                        })},
-                    {"left_out",
-                     list_of(selection.ignored,
-                             [](const artifact::Ignored& each) {
-                               return Json{{"path", relative_path(each.path)}, {"rule", each.rule}};
-                             })},
+                    {"left_out", list_of(selection.ignored,
+                                         [](const artifact::Ignored& each) {
+                                           return Json{{"path", relative_path(each.path)},
+                                                       {"rule", each.rule}};
+                                         })},
                     {"python", own ? Json{{"root", own->environment.root},
                                           {"travels", own->travels},
                                           {"files", packages.files},
@@ -226,8 +229,11 @@ std::string travel_text(const JobDescription& job, artifact::Selection selection
     add_size_rows(packages, "",
                   "Python " + own->environment.name + (own->travels ? "" : " (no upload needed)"),
                   packages.bytes, table);
+  const std::string withheld = client::format_withheld(job.spec);
   return tasks.text + client::to_text(table, std::nullopt) + inputs_text(*job.spec.inputs) +
-         ignored_text(selection.ignored) + skipped_text(skipped) + origins_text(origins);
+         ignored_text(selection.ignored) +
+         (withheld.empty() ? "" : "\nWithheld: " + withheld + "\n") + skipped_text(skipped) +
+         origins_text(origins);
 }
 
 /// Includes the options that a cluster job gets from gpl.toml.
@@ -235,7 +241,7 @@ std::vector<OptionOrigin> origins_in_cluster(const JobRequest& request,
                                              const config::Configuration& configuration) {
   std::vector<OptionOrigin> origins;
   JobSpec forwarded;
-  forward_variables(forwarded, configuration);
+  client::forward_variables(forwarded, configuration);
   for (const EnvironmentVariable& variable : forwarded.env)
     if (std::ranges::count(request.job.spec.env, variable.name, &EnvironmentVariable::name) == 0)
       origins.push_back({"env", variable.name, "gpl.toml"});
@@ -247,38 +253,25 @@ std::vector<OptionOrigin> origins_in_cluster(const JobRequest& request,
 
 }  // namespace
 
-Result<std::string> dry_run_text(client::Session* session, std::span<const cli::OptionRow> table,
+Result<std::string> dry_run_text(client::Session& session, std::span<const cli::OptionRow> table,
                                  const JobRequest& asked, const Surroundings& around,
                                  const client::Voice& voice) {
   Result<client::SubmissionRequest> whole = submission_of(asked, around.folders, around.here);
   if (!whole.ok()) return whole.error();
   client::SubmissionRequest request = std::move(whole).value();
-  client::choose_python(request, session == nullptr, voice);
+  client::forward_variables(request.job.spec, around.configuration);
+  client::choose_python(request, false, voice);
   const bool as_json = asked.options.has("json");
-  const std::vector<SkippedDefault> skipped =
-      skipped_defaults(table, asked.origins, session == nullptr);
-  std::vector<OptionOrigin> origins =
-      session != nullptr ? origins_in_cluster(asked, around.configuration) : asked.origins;
+  const std::vector<SkippedDefault> skipped = skipped_defaults(table, asked.origins);
+  std::vector<OptionOrigin> origins = origins_in_cluster(asked, around.configuration);
   prepare_for_display(origins);
   const Result<PlannedTasks> tasks = plan_grid_tasks(request);
   if (!tasks.ok()) return tasks.error();
-  if (session != nullptr) {
-    const Result<client::Submission> made =
-        client::Submission::begin(*session, std::move(request), voice);
-    if (!made.ok()) return made.error();
-    client::say_notes(made.value().selection().notes, voice);
-    return travel_text(made.value().job(), made.value().selection(), made.value().python_entries(),
-                       origins, skipped, tasks.value(), as_json);
-  }
-  if (Status chosen = client::choose_layout(request); !chosen.ok()) return chosen.error();
-  Result<artifact::Selection> selection = client::select_for_job(request, voice);
-  if (!selection.ok()) return selection.error();
-  for (const client::DataWish& wish : request.data)
-    if (Status added = client::add_data(selection.value(), wish.path, wish.name); !added.ok())
-      return added.error();
-  client::say_notes(selection.value().notes, voice);
-  return travel_text(request.job, std::move(selection).value(), {}, origins, skipped, tasks.value(),
-                     as_json);
+  const auto made = client::Submission::begin(session, std::move(request), voice);
+  if (!made.ok()) return made.error();
+  client::say_notes(made.value().selection().notes, voice);
+  return travel_text(made.value().job(), made.value().selection(), made.value().python_entries(),
+                     origins, skipped, tasks.value(), as_json);
 }
 
 }  // namespace gpl::jobspec

@@ -70,7 +70,6 @@ Result<std::vector<std::string>> parse_env_file(std::string_view text, const std
                                                 std::vector<std::string>& warnings) {
   std::vector<std::string> entries;
   std::vector<std::size_t> unexpanded;
-  std::vector<std::size_t> secret;
   std::vector<std::size_t> paths;
   std::size_t number = 1;
   // Errors never quote a line, which may hold a secret.
@@ -97,7 +96,6 @@ Result<std::vector<std::string>> parse_env_file(std::string_view text, const std
       const std::string_view raw = trimmed(text.substr(start, in.at() - start));
       if (has_expansion(raw)) unexpanded.push_back(number);
       if (is_broken_windows_path(raw, value.value())) paths.push_back(number);
-      if (looks_secret(entry) && !value.value().empty()) secret.push_back(number);
       number += static_cast<std::size_t>(std::ranges::count(raw, '\n'));
       entry.append("=").append(value.value());
     }
@@ -110,9 +108,6 @@ Result<std::vector<std::string>> parse_env_file(std::string_view text, const std
     warnings.push_back(
         file + ", " + cli::format_line_numbers(paths) +
         ": \\n in double quotes is a line break. Put a Windows path in single quotes");
-  if (!secret.empty())
-    warnings.push_back(file + ", " + cli::format_line_numbers(secret) +
-                       ": values are stored with the job. Pass passwords and tokens with --secret");
   return entries;
 }
 

@@ -21,7 +21,6 @@ std::vector<IgnoredOptions> ignored_options_of(const JobRequest& request, RunMod
   const JobDescription& job = request.job;
   const JobSpec& spec = job.spec;
   const bool is_in_place = spec.staging == StagingMode::none;
-  const bool is_local = mode == RunMode::local;
   JobKind kind = kind_of(job);
   if (!std::ranges::all_of(request.data, &std::string::empty, &client::DataWish::job))
     kind = kind.with({JobTrait::job_data});
@@ -33,8 +32,6 @@ std::vector<IgnoredOptions> ignored_options_of(const JobRequest& request, RunMod
        "with --no-stage: output files stay where they are written"},
       {"follow-links", spec.outputs.empty(), "without --out"},
       {"peers", request.options.has("local"), "with --local"},
-      {"gpu-idle-limit", is_local, "in a local run"},
-      {"signal", is_local && !spec.time_limit, "in a local run without --time-limit"},
       {"gpu-idle-limit no-build-check", job.requirement.gpus == 0, "without --gpus"},
       {"max-failures", !std::holds_alternative<Array>(job.shape),
        "without --array, --each-line or --grid"},
@@ -47,6 +44,8 @@ std::vector<IgnoredOptions> ignored_options_of(const JobRequest& request, RunMod
   };
 }
 
+}  // namespace
+
 bool is_given_by_user(const JobRequest& request, std::string_view name) {
   const auto defaults = std::ranges::count_if(request.origins, [&](const OptionOrigin& each) {
     return each.is_default && each.option == name;
@@ -54,8 +53,6 @@ bool is_given_by_user(const JobRequest& request, std::string_view name) {
   return request.options.has(name) &&
          (defaults == 0 || std::ssize(request.options.all(name)) > defaults);
 }
-
-}  // namespace
 
 void warn_of_ignored_options(const JobRequest& request, RunMode mode) {
   if (request.options.has("quiet")) return;

@@ -41,18 +41,12 @@ struct JobOption {
     in_rerun = 128,  ///< `gpl rerun` also has every option that `describes_job`
     in_file =
         32,  ///< a key of the job files of `gpl run` and of `gpl serve`, if they have the option
-    for_queue = 256,  ///< a local run skips the project's default
-  };
-  enum class Requires : std::uint8_t {
-    nothing,
-    cluster,
-    cluster_if_set,  ///< unless the value is empty or the integer 0
+    for_queue = 256,  ///< a job for which the user gives it is no plain run
   };
 
   cli::OptionRow row;
   Type type;
   std::uint16_t scope;
-  Requires needs;
   /// Called for each value, and with "" for a flag. Null if the option only has a meaning together
   /// with others, and is read with those.
   Status (*read)(const std::string& text, JobRequest& request) = nullptr;

@@ -14,6 +14,7 @@
 #include "gpl/cli/output.h"
 #include "gpl/cli/session.h"
 #include "gpl/cli/user_files.h"
+#include "gpl/client/caller_state.h"
 #include "gpl/client/callers_python.h"
 #include "gpl/client/local_terminal.h"
 #include "gpl/client/private_queue.h"
@@ -27,7 +28,6 @@
 #include "gpl/jobspec/project_defaults.h"
 #include "gpl/jobspec/service_request.h"
 #include "gpl/posix/spawn.h"
-#include "gpl/probe/glob.h"
 #include "gpl/probe/toml_table.h"
 #include "jobspec/batch_request.h"
 #include "jobspec/gang_request.h"
@@ -43,17 +43,6 @@
 namespace gpl::jobspec {
 namespace {
 
-// K takes the caller's value, and nothing when the caller has none: docker's and srun's habit.
-void add_variable(JobSpec& spec, const std::string& given) {
-  const std::size_t equals = given.find('=');
-  if (equals != std::string::npos) {
-    spec.env.push_back({given.substr(0, equals), given.substr(equals + 1)});
-    return;
-  }
-  const char* value = std::getenv(given.c_str());
-  if (value != nullptr || given.empty()) spec.env.push_back({given, value ? value : ""});
-}
-
 Status add_integration(const std::string& name, JobDescription& job) {
   std::vector<std::string> names;
   for (const Integration& row : integrations()) {
@@ -65,7 +54,7 @@ Status add_integration(const std::string& name, JobDescription& job) {
     const std::string_view variable = asked.gpus == 0   ? row.without_gpu
                                       : asked.gpu_share ? row.on_shared_gpu
                                                         : "";
-    if (!variable.empty()) add_variable(own, std::string(variable));
+    if (!variable.empty()) client::add_variable(own, std::string(variable));
     job.spec.env.insert(job.spec.env.begin(), own.env.begin(), own.env.end());
     return success();
   }
@@ -160,16 +149,16 @@ Result<JobRequest> read_options(const cli::ParsedOptions& given, std::string& fa
     job.spec.pass_stdin = true;
     job.spec.terminal = client::terminal_size(STDIN_FILENO);
     for (const char* name : {"TERM=xterm", "TERM", "COLORTERM", "LANG"})
-      add_variable(job.spec, name);
+      client::add_variable(job.spec, name);
   }
   for (const std::string& file : options.all("env-file")) {
     faulty = "env-file";
     const Result<std::vector<std::string>> entries = read_env_file(file, asked.warnings);
     if (!entries.ok()) return entries.error();
-    for (const std::string& entry : entries.value()) add_variable(job.spec, entry);
+    for (const std::string& entry : entries.value()) client::add_variable(job.spec, entry);
   }
   faulty.clear();
-  for (const std::string& entry : options.all("env")) add_variable(job.spec, entry);
+  for (const std::string& entry : options.all("env")) client::add_variable(job.spec, entry);
   if (options.has("checkpoint-every") && !options.has("checkpoint"))
     return Error{Code::invalid, "--checkpoint-every requires --checkpoint DIR"};
   for (const JobOption& option : job_options) {
@@ -296,84 +285,21 @@ Result<JobRequest> read_job_request(const std::string& command,
   return asked.ok() ? std::move(asked) : usage(asked.error().message);
 }
 
-static std::string option_needing_cluster(const cli::ParsedOptions& options) {
-  for (const JobOption& option : job_options) {
-    if (option.needs == JobOption::Requires::nothing || !options.has(option.row.name)) continue;
-    const std::string value = options.last(option.row.name);
-    const bool is_set = option.type == JobOption::Type::integer
-                            ? number_in<std::uint64_t>(value) != 0
-                            : !value.empty();
-    if (option.needs == JobOption::Requires::cluster || is_set)
-      return "--" + std::string(option.row.name);
-  }
-  return "";
-}
-
-std::string needing_cluster(const JobRequest& asked) {
-  if (std::string option = option_needing_cluster(asked.options); !option.empty()) return option;
-  if (begin_time_of(asked.job.spec)) return "--begin";
-  if (*asked.job.spec.batch && *(*asked.job.spec.batch)->is_singleton)
-    return "--dependency=singleton";
-  const bool of_jobs = std::any_of(asked.data.begin(), asked.data.end(),
-                                   [](const client::DataWish& wish) { return !wish.job.empty(); });
-  return of_jobs ? "--data JOB:PATH" : "";
-}
-
-client::QueueUse queue_use_of(const cli::ParsedOptions& options) {
-  // A new queue has no job or service to refer to, and only one machine.
-  const bool needs_earlier_queue =
-      options.has("after") || options.has("service") ||
-      number_in<int>(options.last("nodes")).value_or(1) > 1 ||
-      std::ranges::any_of(options.all("data"), [](const std::string& value) {
-        return !client::parse_data(value).value_or({}).job.empty();
-      });
-  if (!needs_earlier_queue)
-    return option_needing_cluster(options).empty() ? client::QueueUse::never
-                                                   : client::QueueUse::create;
-  const Result<config::Folders> folders = config::user_folders();
-  return folders.ok() && client::preferred_cluster(folders.value()).empty()
-             ? client::QueueUse::if_present
-             : client::QueueUse::never;
-}
-
-client::QueueUse queue_use_of(const JobRequest& asked) {
-  if (needing_cluster(asked).empty()) return client::QueueUse::never;
-  cli::ParsedOptions own = asked.options;
-  for (const OptionOrigin& each : asked.origins)
-    if (const auto values = own.values.find(each.option);
-        each.is_default && values != own.values.end()) {
-      std::erase(values->second, each.value);
-      if (values->second.empty()) own.values.erase(values);
-    }
+bool is_plain_run(const JobRequest& asked) {
   const BatchScript* batch = asked.job.spec.batch->get();
-  const client::QueueUse use = queue_use_of(own);
-  return use == client::QueueUse::never &&
-                 (begin_time_of(asked.job.spec) || (batch && *batch->is_singleton))
-             ? client::QueueUse::create
-             : use;
+  return std::holds_alternative<Single>(asked.job.shape) && !refers_to_queue(asked) &&
+         !begin_time_of(asked.job.spec) && !(batch != nullptr && *batch->is_singleton) &&
+         std::ranges::none_of(job_options, [&](const JobOption& option) {
+           return (option.scope & JobOption::for_queue) != 0 &&
+                  is_given_by_user(asked, option.row.name) &&
+                  (option.row.kind == cli::Kind::flag ||
+                   asked.options.last(option.row.name).find_first_not_of('0') != std::string::npos);
+         });
 }
 
-std::vector<std::string> queue_options() {
-  std::vector<std::string> names;
-  for (const JobOption& option : job_options)
-    if (option.needs != JobOption::Requires::nothing) names.emplace_back(option.row.name);
-  return names;
-}
-
-void forward_variables(JobSpec& spec, const config::Configuration& configuration) {
-  std::vector<EnvironmentVariable> forwarded;
-  for (char** entry = ::environ; entry != nullptr && *entry != nullptr; ++entry) {
-    const std::string_view variable(*entry);
-    const std::size_t equals = variable.find('=');
-    if (equals == 0 || equals == variable.npos) continue;
-    const std::string_view name = variable.substr(0, equals);
-    if (is_of_other_launcher(name)) continue;
-    const auto takes = [&](const std::string& glob) { return probe::matches(glob, name); };
-    if (std::any_of(configuration.forward_env.begin(), configuration.forward_env.end(), takes)) {
-      forwarded.push_back({std::string(name), std::string(variable.substr(equals + 1))});
-    }
-  }
-  spec.env.insert(spec.env.begin(), forwarded.begin(), forwarded.end());
+bool refers_to_queue(const JobRequest& asked) {
+  return asked.options.has("after") || asked.options.has("service") ||
+         !std::ranges::all_of(asked.data, &std::string::empty, &client::DataWish::job);
 }
 
 Result<client::SubmissionRequest> submission_of(const JobRequest& asked,
@@ -390,6 +316,7 @@ Result<client::SubmissionRequest> submission_of(const JobRequest& asked,
     request.secrets.push_back({name, value});
   }
   request.job = asked.job;
+  client::capture_caller(request.job);
   request.job.spec.folder = here;
   request.job.spec.umask = std::optional(own_umask());
   request.data = asked.data;
@@ -423,14 +350,14 @@ Result<SubmittedJob> submit_request(const JobRequest& asked, const client::Voice
   const auto& [folders, configuration, here] = around.value();
   Result<client::SubmissionRequest> request = submission_of(asked, folders, here);
   if (!request.ok()) return std::move(request).error();
-  forward_variables(request.value().job.spec, configuration);
+  client::forward_variables(request.value().job.spec, configuration);
   if (!asked.options.has("notify")) request.value().job.notify = configuration.notify;
   if (asked.job.spec.staging != StagingMode::none)
     request.value().listing = client::begin_listing(here);
   Result<std::unique_ptr<client::Session>> session = client::need_cluster(
       cli::cluster_choice(asked.options, client::QueueUse::create), folders, voice);
   if (!session.ok()) return std::move(session).error();
-  size_batch_job(session.value().get(), asked, request.value().job, voice);
+  size_batch_job(*session.value(), asked, request.value().job, voice);
   client::choose_python(request.value(), false, voice);
   Result<client::Submission> submission =
       client::Submission::begin(*session.value(), std::move(request).value(), voice);
@@ -451,30 +378,25 @@ Result<Surroundings> look_around() {
                       std::move(here).value()};
 }
 
-Result<JobRequest> read_function_job(const cli::ParsedOptions& options, bool has_cluster) {
+Result<JobRequest> read_function_job(const cli::ParsedOptions& options) {
   cli::ParsedOptions own = options;
   if (own.has("no-stage")) own.values.erase("stage");
   const Result<ProjectDefaults> defaults = ProjectDefaults::select(call_options, own);
   if (!defaults.ok()) return defaults.error();
-  Result<JobRequest> asked = defaults.value().read_job_with(std::move(own));
-  if (!asked.ok()) return asked.error();
-  if (!has_cluster) drop_queue_defaults(asked.value());
-  if (const std::string option = needing_cluster(asked.value()); !has_cluster && !option.empty())
-    return Error{Code::invalid, option + cli::format_needs_cluster(options)};
-  return asked;
+  return defaults.value().read_job_with(std::move(own));
 }
 
 Result<client::SubmissionRequest> function_request(const cli::ParsedOptions& options,
-                                                   const Surroundings& around, bool has_cluster) {
+                                                   const Surroundings& around) {
   if (options.has("dry-run"))
     return Error{Code::invalid, "a Python function has no dry run. Use 'gpl call --dry-run'"};
-  Result<JobRequest> asked = read_function_job(options, has_cluster);
+  Result<JobRequest> asked = read_function_job(options);
   if (!asked.ok()) return asked.error();
   Result<client::SubmissionRequest> request =
       submission_of(asked.value(), around.folders, around.here);
   if (options.has("stage")) asked.value().options.values.try_emplace("stage");
-  warn_of_ignored_options(asked.value(), has_cluster ? RunMode::attached : RunMode::local);
-  if (request.ok()) forward_variables(request.value().job.spec, around.configuration);
+  warn_of_ignored_options(asked.value(), RunMode::attached);
+  if (request.ok()) client::forward_variables(request.value().job.spec, around.configuration);
   return request;
 }
 

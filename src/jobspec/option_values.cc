@@ -58,7 +58,8 @@ Result<Dependency> parse_after(std::string_view text, std::vector<std::string>& 
   const std::size_t colon = text.rfind(':');
   const std::string name(text.substr(0, colon));
   const JobId job{number_in<std::uint64_t>(name).value_or(0)};
-  if (job == JobId{} && name != "last" && !client::is_job_name(name))
+  if (job == JobId{} && name != "last" && !client::is_job_name(name) &&
+      !client::names_private_jobs(name))
     return wrong(
         text,
         "is not a job number, a name or 'last'. Examples: 12, prepare:any, last:fail. For several "

@@ -69,12 +69,6 @@ constexpr JobCommand job_commands[] = {{"run", &run_options, JobOption::in_run},
                                        {"call", &call_options, JobOption::in_call},
                                        {"map", &map_options, JobOption::in_map}};
 
-bool is_for_queue(std::string_view name) {
-  return std::ranges::any_of(job_options, [&](const JobOption& option) {
-    return option.row.name == name && (option.scope & JobOption::for_queue) != 0;
-  });
-}
-
 /// A command may have its own declaration of a name, which is no key, such as a session's --name.
 bool takes_default(std::span<const cli::OptionRow> table, std::string_view name) {
   JobKind kind;
@@ -269,8 +263,7 @@ void record_origins(JobRequest& request, const cli::ParsedOptions& options,
 }
 
 std::vector<SkippedDefault> skipped_defaults(std::span<const cli::OptionRow> table,
-                                             const std::vector<OptionOrigin>& origins,
-                                             bool is_local) {
+                                             const std::vector<OptionOrigin>& origins) {
   std::vector<SkippedDefault> skipped;
   // With --no-default all, the file may be invalid.
   const Project project = read_project().value_or({});
@@ -283,26 +276,12 @@ std::vector<SkippedDefault> skipped_defaults(std::span<const cli::OptionRow> tab
     if (std::ranges::none_of(origins, [&](const OptionOrigin& each) {
           return each.is_default && each.option == name;
         }))
-      row.reason = !takes_default(table, name) ? "this command does not take it from the project"
-                   : is_local && is_for_queue(name)
-                       ? "a local run has no queue"
+      row.reason = !takes_default(table, name)
+                       ? "this command does not take it from the project"
                        : "the job's other options replace it or rule it out";
     if (!row.reason.empty() || !row.commands.empty()) skipped.push_back(std::move(row));
   }
   return skipped;
-}
-
-void drop_queue_defaults(JobRequest& request) {
-  const auto drop = [&](const OptionOrigin& each) {
-    return each.is_default && is_for_queue(each.option) &&
-           request.options.values.erase(each.option) > 0;
-  };
-  if (std::erase_if(request.origins, drop) == 0) return;
-  // The options are not read again, because a file that they name may be a pipe.
-  JobDescription local;
-  local.spec = std::move(request.job.spec);
-  local.requirement = std::move(request.job.requirement);
-  request.job = std::move(local);
 }
 
 }  // namespace gpl::jobspec

@@ -1,27 +1,20 @@
-// A run without a cluster had the files `spec` and `exit` in format 1. It now has `order` and
-// `collected`. The old files stay, and `order` is written last, so a run needs migration exactly
-// when it has `spec` and no `order`.
+// Up to gpl 0.4.0, a run without a cluster kept its output files in an attempt directory. Format 1
+// had the records `spec` and `exit` instead of `order` and `collected`. Later formats added:
+//
+//   manifest    a record with `path`, `size` (-1 for a link) and `content` for each file, and
+//   `count` checkpoint  an encoded tree of further files, which `gpl leave` has kept in `store/`
+#include "gpl/migrate/local_runs.h"
 
-#include <fcntl.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "gpl/attempt/attempt_folder.h"
 #include "gpl/attempt/temp_folder.h"
 #include "gpl/core/text.h"
-#include "gpl/migrate/format_1.h"
-#include "gpl/posix/clock.h"
-#include "gpl/posix/error.h"
-#include "gpl/posix/file.h"
 #include "gpl/posix/file_system.h"
 #include "gpl/posix/record.h"
-#include "gpl/probe/machine.h"
-#include "gpl/wire/codec.h"
-#include "migrate/frames.h"
 #include "migrate/pending_files.h"
 
 namespace gpl::migrate {
@@ -31,79 +24,109 @@ namespace {
 Result<posix::Record> read_run_record(const std::string& path) {
   const auto bytes = read_if_present(path);
   if (!bytes.ok()) return bytes.error();
-  Result<posix::Record> record = posix::Record::decode(bytes.value().value_or(""));
-  return record.ok() ? std::move(record) : posix::Record();
+  return posix::Record::decode(bytes.value().value_or("")).value_or({});
 }
 
-/// Keeps the output files of a run whose gpl was killed: those that are newer than `spec`.
+Outcome parse_run_outcome(std::string_view text) {
+  TextCursor cursor(text);
+  if (cursor.take("exited ")) return Exited{number_in<int>(cursor.rest()).value_or(1)};
+  if (cursor.take("signalled ")) return Signalled{number_in<int>(cursor.rest()).value_or(9)};
+  for (const Outcome& each : {Outcome{TimedOut{}}, Outcome{Cancelled{}}, Outcome{FailedToStart{}}})
+    if (name_of(each) == text) return each;
+  return Lost{"gpl was killed, or its machine stopped"};
+}
+
+/// Keeps the files that are newer than `staged`, or than `spec` in format 1.
 Status collect_killed_run(const attempt::AttemptFolder& run, const posix::Record& spec) {
+  const Result<std::optional<attempt::StagedMark>> staged = run.staged();
+  if (!staged.ok()) return staged.error();
   struct stat status = {};
-  if (::fstatat(run.descriptor(), "spec", &status, AT_SYMLINK_NOFOLLOW) != 0)
-    return posix::io_error("cannot read " + run.path() + "/spec");
-  const Result<bool> collected = run.collect({posix::ctime_ns(status), nullptr});
-  if (!collected.ok()) return collected.error();
-  // The directory has usually been removed already, by the run's guard.
-  static_cast<void>(attempt::TempFolder::remove(std::string(spec.get("temp_folder"))));
-  return run.remove_work();
+  if (!staged.value() && ::fstatat(run.descriptor(), "spec", &status, 0) != 0) return success();
+  (void)attempt::TempFolder::remove(staged.value() ? run.read_trace().temp_folder
+                                                   : std::string(spec.get("temp_folder")));
+  const Result<bool> collected =
+      run.collect({staged.value() ? staged.value()->changed_ns : posix::ctime_ns(status), nullptr},
+                  run.read_layout());
+  return collected.ok() ? success() : collected.error();
 }
 
-std::string encode_run_order(JobId job, const posix::Record& spec) {
-  AttemptOrder order;
-  order.job = job;
-  order.description.spec.command = spec.all("argv");
-  order.description.spec.name = spec.get("name");
-  order.description.spec.folder = spec.get("source_folder");
-  posix::Record trace;
-  trace.add("started_ms", spec.number("started_ms"));
-  return encode_frames({wire::encode(order), trace.encode()}, 0);
-}
-
-Status migrate_run(const std::string& runs_directory, const std::string& path, JobId job) {
-  const Result<attempt::AttemptFolder> opened = attempt::AttemptFolder::open(path);
-  if (!opened.ok()) return opened.error();
-  const attempt::AttemptFolder& run = opened.value();
-  if (!run.try_lock()) return success();
-  const Result<posix::Record> spec = read_run_record(path + "/spec");
-  const Result<posix::Record> exit = read_run_record(path + "/exit");
-  const Result<posix::Fd> runs = posix::open_folder(runs_directory);
-  if (!spec.ok()) return spec.error();
-  if (!exit.ok()) return exit.error();
-  if (!runs.ok()) return runs.error();
-
-  attempt::CollectedMark end{job, TaskId{}, Instant{exit.value().number("ended_ms")},
-                             std::string(exit.value().get("outcome"))};
-  if (end.outcome.empty()) {
-    if (Status collected = collect_killed_run(run, spec.value()); !collected.ok()) return collected;
-    end.outcome = "lost";
+/// Also adds the files that are missing, so that a download reports them.
+Status add_recorded_hashes(const attempt::AttemptFolder& run, attempt::SalvagedJob& job) {
+  const auto bytes = read_if_present(run.path() + "/manifest");
+  if (!bytes.ok()) return bytes.error();
+  if (!bytes.value()) {
+    if (std::holds_alternative<Lost>(job.outcome))
+      job.doubt =
+          "the output files may be incomplete, because gpl was killed before it synced them";
+    return success();
   }
-  if (end.at == Instant{}) end.at = posix::wall_clock();
-  // The week for which the files are kept starts again. Without this value it starts at the next
-  // sweep.
-  if (const Result<Duration> uptime = probe::count_uptime(runs.value().get()); uptime.ok())
-    end.uptime = uptime.value();
-  if (Status written = run.write_collected(end); !written.ok()) return written;
-  const posix::Fd collected(::openat(run.descriptor(), "collected", O_RDONLY | O_CLOEXEC));
-  if (!posix::sync_file(collected.get()))
-    return posix::io_error("cannot sync " + path + "/collected");
-  return posix::replace_file_at(run.descriptor(), "order", encode_run_order(job, spec.value()),
-                                posix::Durability::synced);
+  const posix::Record record = posix::Record::decode(*bytes.value()).value_or({});
+  const std::vector<std::string> paths = record.all("path");
+  const std::vector<std::string> sizes = record.all("size");
+  const std::vector<std::string> contents = record.all("content");
+  if (record.get("count") != std::to_string(paths.size()) || sizes.size() != paths.size() ||
+      contents.size() != paths.size()) {
+    job.doubt = "the output files cannot be verified, because their manifest was damaged";
+    return success();
+  }
+  for (std::size_t i = 0; i < paths.size(); ++i) {
+    attempt::SalvagedFile& file = job.files[paths[i]];
+    file.directory = run.files_path();
+    file.entry.path = paths[i];
+    file.entry.type = sizes[i] == "-1" ? artifact::EntryType::symlink : artifact::EntryType::file;
+    file.entry.size_bytes = number_in<std::uint64_t>(sizes[i]).value_or(0);
+    file.content = bytes_in_hex(contents[i]);
+  }
+  return success();
 }
 
 }  // namespace
 
-void migrate_local_runs(const std::string& state_directory, const Report& report) {
-  const std::string directory = state_directory + "/jobs";
-  const Result<std::vector<std::string>> paths = list_paths(directory);
-  // The commands that need the directory report that it cannot be read.
-  if (!paths.ok()) return;
-  for (const std::string& path : paths.value()) {
-    const auto number = number_in<std::uint64_t>(path.substr(directory.size() + 1));
-    if (!number || ::access((path + "/spec").c_str(), F_OK) != 0 ||
-        ::access((path + "/order").c_str(), F_OK) == 0)
-      continue;
-    if (const Status done = migrate_run(directory, path, JobId{*number}); !done.ok())
-      report("cannot migrate the local run in " + path + " from format 1: " + done.error().message);
+Result<attempt::SalvagedJob> read_local_run(const attempt::AttemptFolder& run) {
+  const Result<posix::Record> spec = read_run_record(run.path() + "/spec");
+  if (!spec.ok()) return spec.error();
+  const Result<posix::Record> exit = read_run_record(run.path() + "/exit");
+  if (!exit.ok()) return exit.error();
+  const Result<std::optional<attempt::CollectedMark>> collected = run.collected();
+  if (!collected.ok()) return collected.error();
+  Result<AttemptOrder> order = run.read_order();
+  if (!order.ok() && order.error().code == Code::io) return order.error();
+
+  attempt::SalvagedJob job;
+  if (order.ok()) {
+    job.description = std::move(order.value().description);
+    job.started_at = run.read_trace().started_at;
+  } else {
+    job.description.spec.command = spec.value().all("argv");
+    job.description.spec.name = spec.value().get("name");
+    job.description.spec.folder = spec.value().get("source_folder");
+    if (const std::int64_t ms = spec.value().number("started_ms")) job.started_at = Instant{ms};
   }
+  const attempt::CollectedMark end = collected.value().value_or(
+      {{}, {}, {exit.value().number("ended_ms")}, std::string(exit.value().get("outcome"))});
+  if (end.outcome.empty())
+    if (Status moved = collect_killed_run(run, spec.value()); !moved.ok()) return moved.error();
+  job.outcome = parse_run_outcome(end.outcome);
+  job.ended_at = std::max(end.at, job.started_at.value_or(Instant{}));
+
+  const Result<std::vector<artifact::Entry>> files = run.files();
+  if (!files.ok()) return files.error();
+  for (const artifact::Entry& file : files.value()) {
+    job.files[file.path] = {run.files_path(), file, std::nullopt};
+    if (end.at == Instant{}) job.ended_at = std::max(job.ended_at, {file.mtime_ns / 1'000'000});
+  }
+  job.submitted_at = job.started_at.value_or(job.ended_at);
+  job.problems = run.left_out().value_or({});
+  if (Status added = add_recorded_hashes(run, job); !added.ok()) return added.error();
+  const auto checkpoint = read_if_present(run.path() + "/checkpoint");
+  if (!checkpoint.ok()) return checkpoint.error();
+  if (!checkpoint.value()) return job;
+  Result<artifact::Manifest> tree = artifact::decode_manifest(*checkpoint.value());
+  if (tree.ok())
+    job.checkpoint = std::move(tree).value();
+  else
+    job.problems.push_back("cannot read the job's checkpoint: " + tree.error().message);
+  return job;
 }
 
 }  // namespace gpl::migrate

@@ -12,6 +12,7 @@
 #include <array>
 #include "gpl/attempt/cache_eviction.h"
 #include "gpl/config/folders.h"
+#include "gpl/config/job_numbers.h"
 #include "gpl/core/slot_return.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
@@ -22,6 +23,7 @@
 #include "peer/clients/request_router.h"
 #include "peer/cluster/cluster.h"
 #include "peer/execution/execution.h"
+#include "peer/imports/importer.h"
 #include "peer/pools/departure.h"
 #include "peer/results/stranded_results.h"
 #include "peer/shutdown.h"
@@ -79,7 +81,10 @@ struct Peer::State {
               [this](const std::string& line) { options.log(PeerOptions::Matter::trouble, line); },
               [this](const std::string& line) { options.log(PeerOptions::Matter::event, line); },
               options.ephemeral.has_value()} {
-    if (options.private_queue) local.reserve_job_number = options.private_queue->reserve_job_number;
+    if (options.private_queue)
+      local.reserve_job_number =
+          std::bind_front(&config::JobNumbers::reserve_for_queue,
+                          config::JobNumbers(options.private_queue->user_state_directory));
   }
 
   Status build();
@@ -110,6 +115,7 @@ struct Peer::State {
   std::optional<JobResults> results;
   std::optional<StrandedResults> stranded;
   std::unique_ptr<Execution> execution;
+  std::optional<Importer> importer;
   std::optional<Departure> departure;
   std::optional<Shutdown> shutdown;
   std::unique_ptr<RequestRouter> router;
@@ -149,7 +155,7 @@ Status Peer::State::build() {
   if (!opened_storage.ok()) return std::move(opened_storage).error();
   storage = std::move(opened_storage).value();
   results.emplace(local, *cluster, *storage);
-  stranded.emplace(local, *cluster, *storage, results->store(), options.write_local_runs);
+  stranded.emplace(local, *cluster, *storage, results->store());
   if (options.ephemeral) {
     // Half of the time for a hand-back is left for the transfer of checkpoints and results.
     const Duration time = handover_time(options.ephemeral->time_limit.value_or(longest_duration));
@@ -162,9 +168,14 @@ Status Peer::State::build() {
                                                            .lending = options.lending,
                                                            .visible_cards = options.visible_cards},
                                           [this] { tell_ready(); });
+  if (options.private_queue && options.private_queue->imports_jobs) {
+    importer.emplace(local, *cluster, *storage, results->store(), *execution,
+                     options.private_queue->user_state_directory);
+    local.start_imports = std::bind_front(&Importer::start, &*importer);
+  }
   if (options.ephemeral) departure.emplace(local, *cluster, *execution, *options.ephemeral);
   router = std::make_unique<RequestRouter>(
-      local, *cluster, *storage, *results, *execution, options.write_local_runs,
+      local, *cluster, *storage, *results, *execution,
       [this](const std::function<void(Status)>& done) { leave(done); },
       [this] { return is_settling(); });
   reception = std::make_unique<Reception>(router->session_context());
@@ -274,7 +285,9 @@ bool Peer::State::has_unfinished_jobs() {
 void Peer::State::stop_when_idle(Moment busy_at) {
   const Moment now = local.loop.now();
   const Duration idle_time = options.private_queue->idle_time;
-  busy_at = !is_ready || has_unfinished_jobs() ? now : std::max(busy_at, reception->last_use());
+  busy_at = !is_ready || has_unfinished_jobs() || (importer && importer->is_busy())
+                ? now
+                : std::max(busy_at, reception->last_use());
   if (busy_at < now && now - busy_at >= idle_time) return stop();
   idle_check = local.loop.after(std::clamp(idle_time, milliseconds(50), seconds(2)),
                                 [this, busy_at] { stop_when_idle(busy_at); });
@@ -406,7 +419,7 @@ Status Peer::clean_up(const std::string& state_folder,
   // `gpl leave` returns when the data is gone, and the next command must not find the old key.
   if (remove_credentials) remove_credentials();
   if (Status removed = remove_cluster_data(state_folder); !removed.ok()) return removed;
-  // A local run may be using its cache. What stays is evicted by a later run or worker.
+  // Another queue may be using its cache. What stays is evicted later.
   (void)attempt::trim_caches(state_folder, attempt::CacheLimits::keep_nothing());
   return success();
 }

@@ -1,8 +1,14 @@
 #include "gpl/posix/fd.h"
 
 #include <fcntl.h>
+#include <sys/ioctl.h>
 
 namespace gpl::posix {
+
+std::size_t unread_bytes(int descriptor) {
+  int count = 0;
+  return ::ioctl(descriptor, FIONREAD, &count) == 0 ? static_cast<std::size_t>(count) : 0;
+}
 
 unsigned open_missing_stdio() {
   unsigned closed = 0;

@@ -5,9 +5,10 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "gpl/attempt/attempt_folder.h"
 #include "gpl/cli/output.h"
 #include "gpl/cli/session.h"
-#include "gpl/client/run_folders.h"
+#include "gpl/config/job_numbers.h"
 #include "gpl/config/key_file.h"
 #include "gpl/config/membership_file.h"
 #include "gpl/config/private_queue.h"
@@ -84,31 +85,21 @@ Status check_no_credentials(const config::Folders& folders) {
 }
 
 Status check_no_private_queue(const config::Folders& folders) {
-  if (!config::find_private_queue(folders.state)) return success();
+  if (!config::find_private_queue(folders.state) && !config::has_jobs_to_import(folders.state))
+    return success();
   return Error{Code::busy,
                "your account has a private queue here, whose results may be the only copy. To get "
                "them, log in and use 'gpl status' and 'gpl get'. To delete them, name this host to "
                "'gpl init --remove --force'"};
 }
 
-/// A run that has ended keeps its directory only while it has output files.
-Status check_local_runs(const std::string& state, bool force) {
-  if (!is_present(state + "/jobs")) return success();
-  const Result<client::RunFolders> runs = client::RunFolders::open(state);
-  if (!runs.ok()) return runs.error();
-  (void)runs.value().kept();  // This removes the killed runs that have no files.
-  const Result<std::vector<JobId>> ids = runs.value().list();
-  if (!ids.ok()) return ids.error();
-  for (const JobId id : ids.value())
-    if (const auto run = runs.value().open_existing(id);
-        !run.ok() && run.error().code == Code::busy)
-      return Error{Code::busy, "local run " + client::local_name(id) + " is in progress here"};
-  if (force || ids.value().empty()) return success();
-  return Error{Code::busy, "the output files of " + counted(ids.value().size(), "job") +
-                               " may be the only copy. To get them, log in and run " +
-                               shell_words({posix::started_as()}) + " with 'history' and 'get " +
-                               client::local_name(ids.value().back()) +
-                               "'. To delete them, name this host to 'gpl init --remove --force'"};
+/// A child peer or an earlier release locks the directory of its running job.
+Status check_no_running_jobs(const std::string& state) {
+  for (const std::string& path : config::list_jobs_to_import(state))
+    if (const auto directory = attempt::AttemptFolder::open(path);
+        directory.ok() && !directory.value().try_lock())
+      return Error{Code::busy, "a job is in progress here, in " + path};
+  return success();
 }
 
 /// Returns false if `gpl init` has not copied the binary, or something has replaced the copy.
@@ -139,7 +130,7 @@ Result<std::string> remove_installation(bool force) {
   if (step.ok() && !shares_home_with_peer(folders)) step = revoke_all_link_keys();
   if (step.ok()) step = check_no_credentials(folders);
   if (step.ok()) step = force ? end_private_queue(folders) : check_no_private_queue(folders);
-  if (step.ok()) step = check_local_runs(folders.state, force);
+  if (step.ok()) step = check_no_running_jobs(folders.state);
   if (!step.ok()) return step.error();
   const Status restored = restore_lingering(folders.state);
   if (step = posix::remove_tree_at(AT_FDCWD, folders.state); !step.ok()) return step.error();

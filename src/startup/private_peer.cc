@@ -8,11 +8,11 @@
 #include <cstdlib>
 
 #include <csignal>
+#include "gpl/attempt/job_cache.h"
 #include "gpl/attempt/keeper_files.h"
 #include "gpl/cli/output.h"
 #include "gpl/cli/session.h"
 #include "gpl/client/private_queue.h"
-#include "gpl/client/run_folders.h"
 #include "gpl/config/job_environment.h"
 #include "gpl/config/key_file.h"
 #include "gpl/config/membership_file.h"
@@ -30,6 +30,9 @@ namespace gpl::startup {
 namespace {
 
 constexpr Duration private_peer_timeout = seconds(30);
+constexpr Duration brief_idle_time = milliseconds(150);
+
+enum class QueueStart { resume, create, replace };
 
 /// Takes the lock on a file of the state directory within `private_peer_timeout`.
 Result<posix::Fd> await_lock(const std::string& path) {
@@ -97,8 +100,6 @@ Result<Service> make_private_service(const std::string& state, const std::string
   if (!made.ok()) return made;
   Result<auth::Key> key = read_private_key(directory);
   if (!key.ok()) return std::move(key).error();
-  Result<client::RunFolders> runs = client::RunFolders::open(state);
-  if (!runs.ok()) return std::move(runs).error();
   Service& service = made.value();
   peer::PeerOptions& options = service.options;
   forget_shell(options.configuration);
@@ -109,9 +110,7 @@ Result<Service> make_private_service(const std::string& state, const std::string
   options.mdns = false;
   options.seeds.clear();
   options.visible_cards.clear();
-  options.private_queue = {options.configuration.queue_idle_time,
-                           [runs = std::make_shared<client::RunFolders>(std::move(runs).value())](
-                               JobId next) { return runs->reserve_for_queue(next); }};
+  options.private_queue = {options.configuration.queue_idle_time, state, true};
   return made;
 }
 
@@ -129,7 +128,8 @@ Status move_queue(const std::string& state) {
   return peer::Peer::move_data(state, config::moved_queue_directory(state));
 }
 
-Result<int> start_under_lock(const config::Folders& folders, QueueStart start, int early_crashes);
+Result<int> start_under_lock(const config::Folders& folders, QueueStart start, bool is_brief,
+                             int early_crashes);
 
 /// Runs the peer in a child, and replaces it after a crash. No client may be left to do that, and
 /// queued jobs would wait. `early_crashes` counts the predecessors in a row that died young.
@@ -159,34 +159,55 @@ int supervise_private_peer(const config::Folders& folders, const Service& servic
                 (gives_up ? " again. The next command restarts it" : ". Restarting it"));
   if (gives_up) return exit_code;
   ::usleep(static_cast<useconds_t>(100'000 * early_crashes));
-  const Result<int> restarted = start_under_lock(folders, QueueStart::resume, early_crashes);
+  const Result<int> restarted =
+      start_under_lock(folders, QueueStart::resume,
+                       service.options.private_queue->idle_time == brief_idle_time, early_crashes);
   return restarted.ok() ? restarted.value() : cli::complain_of(restarted.error(), exit_no_service);
 }
 
-Result<int> start_under_lock(const config::Folders& folders, QueueStart start, int early_crashes) {
+/// Creates the queue if there is none, and returns its state directory. Requires the lock.
+Result<std::string> prepare_queue(const config::Folders& folders) {
   const std::string& state = folders.state;
-  if (Status usable = config::use_state_folder(state); !usable.ok()) return usable.error();
-  Result<posix::Fd> lock = lock_private_queue(state);
-  if (!lock.ok()) return lock.error();
-  const std::optional<std::string> found = config::find_private_queue(state);
-  if (!found && (start != QueueStart::create || config::has_cluster_peer(state))) return 0;
-  const std::string directory = found.value_or(state);
-  if (!config::is_private_queue(directory))
-    if (Status ready = found ? move_queue(state) : mark_as_private(state, auth::Key::draw());
-        !ready.ok())
-      return ready.error();
-  // A worker that is starting creates its key, and then looks for the mark.
-  if (!found && ::access(config::key_file_path(folders.configuration).c_str(), F_OK) == 0) {
-    ::unlink(config::private_mark_path(state).c_str());
-    return 0;
+  if (std::optional<std::string> found = config::find_private_queue(state)) {
+    if (!config::is_private_queue(*found))
+      if (Status moved = move_queue(state); !moved.ok()) return moved.error();
+    return *found;
   }
+  const std::string directory = client::private_queue_directory(folders);
+  if (Status marked = mark_as_private(directory, auth::Key::draw()); !marked.ok())
+    return marked.error();
+  // A worker that is starting creates its key, and then looks for the mark.
+  if (directory != state ||
+      ::access(config::key_file_path(folders.configuration).c_str(), F_OK) != 0)
+    return directory;
+  ::unlink(config::private_mark_path(state).c_str());
+  return prepare_queue(folders);
+}
+
+Result<posix::Fd> lock_usable_state(const std::string& state) {
+  if (Status usable = config::use_state_folder(state); !usable.ok())
+    return Error{usable.error().code,
+                 usable.error().message + ". Set XDG_STATE_HOME to use another state directory"};
+  return lock_private_queue(state);
+}
+
+Result<int> start_under_lock(const config::Folders& folders, QueueStart start, bool is_brief,
+                             int early_crashes) {
+  const std::string& state = folders.state;
+  Result<posix::Fd> lock = lock_usable_state(state);
+  if (!lock.ok()) return lock.error();
+  if (start != QueueStart::create && !config::find_private_queue(state)) return 0;
+  const Result<std::string> prepared = prepare_queue(folders);
+  if (!prepared.ok()) return prepared.error();
+  const std::string& directory = prepared.value();
   if (start == QueueStart::replace)
     if (Status stopped = stop_private_peer(directory); !stopped.ok()) return stopped.error();
   const Result<pid_t> running = settled_peer(directory);
   if (!running.ok()) return running.error();
   if (running.value() > 0) return 0;
-  const Result<Service> service = make_private_service(state, directory);
+  Result<Service> service = make_private_service(state, directory);
   if (!service.ok()) return service.error();
+  if (is_brief) service.value().options.private_queue->idle_time = brief_idle_time;
   bool is_peer = false;
   const int exit_code = detach(service.value().log_path, [&](Announcement& announcement) {
     is_peer = true;
@@ -194,6 +215,63 @@ Result<int> start_under_lock(const config::Folders& folders, QueueStart start, i
     return supervise_private_peer(folders, service.value(), announcement, early_crashes);
   });
   return is_peer || exit_code != 0 ? exit_code : cli::print("started\n");
+}
+
+/// Creates the directory of a child peer, with the queue's key. The queue does not import it while
+/// the result is open.
+Result<posix::Fd> create_scratch_state(const config::Folders& folders, const std::string& name) {
+  const std::string& state = folders.state;
+  const Result<posix::Fd> lock = lock_usable_state(state);
+  if (!lock.ok()) return lock.error();
+  const Result<std::string> queue = prepare_queue(folders);
+  if (!queue.ok()) return queue.error();
+  const Result<auth::Key> key = read_private_key(queue.value());
+  if (!key.ok()) return key.error();
+  const std::string hidden = state + "/scratch/.new";
+  const std::string caches = state + "/" + attempt::caches_directory;
+  if (Status gone = posix::remove_tree_at(AT_FDCWD, hidden); !gone.ok()) return gone.error();
+  if (Status made = posix::make_folders(caches, 0700); !made.ok()) return made.error();
+  if (Status marked = mark_as_private(hidden, key.value()); !marked.ok()) return marked.error();
+  Result<posix::Fd> directory = posix::open_folder(hidden);
+  if (!directory.ok()) return directory;
+  if (::flock(directory.value().get(), LOCK_EX) != 0 ||
+      ::symlinkat(caches.c_str(), directory.value().get(), attempt::caches_directory) != 0 ||
+      ::rename(hidden.c_str(), (state + "/scratch/" + name).c_str()) != 0)
+    return posix::io_error("cannot set up " + hidden);
+  return directory;
+}
+
+Result<int> start_child_peer(const config::Folders& folders, const std::string& name,
+                             bool offers_all) {
+  Result<posix::Fd> lock = create_scratch_state(folders, name);
+  if (!lock.ok()) return lock.error();
+  const std::string directory = folders.state + "/scratch/" + name;
+  Result<Service> service = make_private_service(folders.state, directory);
+  if (!service.ok()) return service.error();
+  peer::PeerOptions& options = service.value().options;
+  options.private_queue = {longest_duration, folders.state, false};
+  if (offers_all)
+    options.lending = {.devices = {},
+                       .cpus = {},
+                       .memory_bytes = {},
+                       .hours = {},
+                       .labels = options.lending.labels};
+  service.value().lifeline = ::fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 3);
+  return detach(service.value().log_path, [&](Announcement& announcement) {
+    posix::set_process_title("gpl-queue-child");
+    const int exit_code = serve_once(service.value(), announcement).value_or(0);
+    return await_keepers(directory).ok() ? exit_code : exit_no_service;
+  });
+}
+
+Result<int> run_step(const config::Folders& folders, std::string_view step) {
+  const std::string_view verb = step.substr(0, step.find(' '));
+  const std::string argument(trimmed(step.substr(verb.size())));
+  if (verb.ends_with("child")) return start_child_peer(folders, argument, verb != "child");
+  const QueueStart start = verb == "create"    ? QueueStart::create
+                           : verb == "replace" ? QueueStart::replace
+                                               : QueueStart::resume;
+  return start_under_lock(folders, start, argument == "brief", 0);
 }
 
 Status check_queue_is_idle(client::Session& session) {
@@ -215,7 +293,7 @@ Result<posix::Fd> lock_private_queue(const std::string& state_directory) {
 
 Status end_private_queue(const config::Folders& folders) {
   const client::Voice quiet(true);
-  const auto session = client::open_private_queue(folders, false, quiet);
+  const auto session = client::open_private_queue(folders, client::QueueUse::if_present, quiet);
   if (!session.ok()) return session.error();
   if (session.value() == nullptr) return success();
   if (Status idle = check_queue_is_idle(*session.value()); !idle.ok()) return idle;
@@ -233,10 +311,10 @@ void restore_private_queue(const config::Folders& folders, const auth::Key& key)
   ::unlink(config::key_file_path(folders.configuration).c_str());
 }
 
-int start_private_peer(QueueStart start) {
+int run_queue_step(std::string_view step) {
+  posix::close_descriptors_but({});  // The caller may wait for the end of a pipe among them.
   const Result<config::Folders> folders = config::user_folders();
-  const Result<int> exit_code =
-      folders.ok() ? start_under_lock(folders.value(), start, 0) : folders.error();
+  const Result<int> exit_code = folders.ok() ? run_step(folders.value(), step) : folders.error();
   return exit_code.ok() ? exit_code.value() : cli::complain_of(exit_code.error(), exit_no_service);
 }
 
@@ -252,8 +330,9 @@ Status release_private_queue(const config::Folders& folders, bool joins) {
                      ::access(config::membership_path(state).c_str(), F_OK) == 0 ||
                      config::find_private_queue(state) != state;
   const client::Voice quiet(true);
-  const auto session = moves ? client::open_private_queue(folders, false, quiet)
-                             : std::unique_ptr<client::Session>();
+  const auto session =
+      moves ? client::open_private_queue(folders, client::QueueUse::if_present, quiet)
+            : std::unique_ptr<client::Session>();
   if (!session.ok()) return session.error();
   const Result<posix::Fd> lock = lock_private_queue(state);
   if (!lock.ok()) return lock.error();

@@ -164,7 +164,8 @@ Status restart_private_queue(const config::Folders& folders) {
                                (starter.failure() != 0 ? posix::errno_text(starter.failure())
                                                        : std::string(trimmed(starter.err())))};
   const client::Voice quiet(true);
-  if (const auto next = client::open_private_queue(folders, false, quiet); !next.ok())
+  if (const auto next = client::open_private_queue(folders, client::QueueUse::if_present, quiet);
+      !next.ok())
     return next.error();
   cli::complain("the private queue has restarted with gpl " GPL_VERSION);
   return success();

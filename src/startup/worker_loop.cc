@@ -10,7 +10,6 @@
 
 #include "gpl/cli/output.h"
 #include "gpl/client/job_words.h"
-#include "gpl/client/salvaged_runs.h"
 #include "gpl/config/key_file.h"
 #include "gpl/config/system_worker.h"
 #include "gpl/core/text.h"
@@ -149,8 +148,6 @@ std::optional<int> serve_once(Service service, Announcement& announcement) {
     cli::complain((path.empty() ? "" : client::local_time(now, client::Shown::second) + " ") +
                   line);
   };
-  service.options.write_local_runs =
-      std::bind_front(client::write_salvaged_runs, service.options.state_folder);
   auto opened = peer::Peer::open(*loop.value(), service.options);
   if (!opened.ok()) {
     // With it every command would look for a cluster that never was.
@@ -171,6 +168,15 @@ std::optional<int> serve_once(Service service, Announcement& announcement) {
   }
   peer->ready = [&] { announcement.tell(describe(*peer, service), 0); };
   if (service.told_to_end) peer->stop();
+  posix::Watch lifeline;
+  if (service.lifeline >= 0) {
+    auto watch = loop.value()->watch(service.lifeline, posix::Ready::read, [&] {
+      lifeline.cancel();
+      peer->terminate([] { return true; });
+    });
+    if (!watch.ok()) return failed(watch.error());
+    lifeline = std::move(watch).value();
+  }
   std::optional<PodMemoryWatch> pod_memory;
   if (service.options.ephemeral) pod_memory.emplace(*loop.value(), ::getppid());
   {

@@ -21,6 +21,7 @@ struct Service {
   bool may_found = true;         ///< else it waits until it has found a cluster
   bool new_key = false;          ///< nobody else can have it
   bool was_private = false;      ///< it continues the private queue
+  int lifeline = -1;             ///< it stops, and so do its jobs, when this becomes readable
   std::optional<Error> refusal;  ///< of the cluster that was searched for
 };
 

@@ -209,7 +209,7 @@ TEST_CASE("a watched attempt's growth is told, and its end") {
   CHECK(scene.find<from::InputTaken>(scene.fence(2))->offset == 5);
 }
 
-TEST_CASE("much input arrives whole, and a job that closes its input takes all") {
+TEST_CASE("much input arrives whole") {
   KeeperScene scene;
   scene.start_keeper();
   scene.connect();
@@ -224,16 +224,6 @@ TEST_CASE("much input arrives whole, and a job that closes its input takes all")
   }
   CHECK(scene.outcome(1) == Outcome{Exited{0}});
   CHECK((scene.output(1) == all));
-  order = scene.order_of(2, "exec <&-; echo closed; sleep 1000");
-  order.description.spec.pass_stdin = true;
-  scene.order(order);
-  REQUIRE(scene.runs(2));
-  REQUIRE(eventually([&] { return scene.output(2) == "closed\n"; }));
-  scene.send(to::Input{scene.fence(2), 0, all, false});
-  CHECK(scene.until([&] {
-    const auto* taken = scene.find<from::InputTaken>(scene.fence(2));
-    return taken != nullptr && taken->offset == all.size();
-  }));
 }
 
 TEST_CASE("input that a job leaves behind at its exit does not count as taken") {
@@ -249,7 +239,7 @@ TEST_CASE("input that a job leaves behind at its exit does not count as taken") 
   CHECK(scene.outcome(1) == Outcome{Exited{1}});
   const auto* taken = scene.find<from::InputTaken>(scene.fence(1));
   REQUIRE(taken != nullptr);
-  CHECK(taken->offset < input.size());
+  CHECK(taken->offset == 1);
 }
 
 TEST_CASE("input that was meant for an earlier attempt is asked for from the beginning") {
@@ -270,7 +260,7 @@ TEST_CASE("input that was meant for an earlier attempt is asked for from the beg
   CHECK(scene.output(1) == "line\n");
 }
 
-TEST_CASE("a job that reads its input is not held for ever by a client that is gone") {
+TEST_CASE("a job fails if it reads beyond input that was cut off") {
   KeeperScene scene;
   scene.options.input_patience = milliseconds(300);
   scene.followed = true;
@@ -286,8 +276,26 @@ TEST_CASE("a job that reads its input is not held for ever by a client that is g
   CHECK_FALSE(
       scene.until([&] { return scene.ended.contains(scene.fence(1)); }, std::chrono::seconds(1)));
   scene.send(to::Follow{scene.fence(1), false, 0, 0});
-  CHECK(scene.outcome(1) == Outcome{Exited{0}});
-  CHECK(scene.output(1) == "line\nend\n");
+  CHECK(scene.outcome(1) == Outcome{Exited{125}});
+  CHECK_FALSE(scene.output(1).contains("end"));
+}
+
+TEST_CASE("a job that loses no input succeeds without its client") {
+  KeeperScene scene;
+  scene.options.input_patience = milliseconds(100);
+  scene.followed = true;
+  scene.start_keeper();
+  scene.connect();
+  for (const auto& [number, script, input] :
+       {std::tuple(1U, "read line; sleep 0.4", "line\n"), std::tuple(2U, "cat", "")}) {
+    auto order = scene.order_of(number, script);
+    order.description.spec.offers_stdin = true;
+    scene.order(order);
+    REQUIRE(scene.runs(number));
+    scene.send(to::Input{scene.fence(number), 0, input, false});
+    scene.send(to::Follow{scene.fence(number), false, 0, 0});
+    CHECK(scene.outcome(number) == Outcome{Exited{0}});
+  }
 }
 
 TEST_CASE("a command runs within an attempt, and ends with it") {

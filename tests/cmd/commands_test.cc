@@ -10,7 +10,6 @@
 
 #include "../temporary_folder.h"
 #include "gpl/cli/session.h"
-#include "gpl/client/run_folders.h"
 
 // The table is main.cc's, which is not linked here.
 std::span<const gpl::cmd::Command* const> gpl::cmd::commands() { return {}; }
@@ -18,7 +17,6 @@ std::span<const gpl::cmd::Command* const> gpl::cmd::commands() { return {}; }
 TEST_SUITE("commands") {
 
 using namespace gpl;
-using client::RunFolders;
 
 namespace {
 
@@ -60,30 +58,6 @@ class User {
 TEST_CASE("a wrong path of --stage is an error of usage without a cluster too") {
   const User user;
   CHECK(user.call(cmd::run_command, {"--local", "--stage", "..", "--", "true"}) == 2);
-}
-
-TEST_CASE("get makes no folder for files that do not match") {
-  const User user;
-  Result<config::Folders> folders = cli::own_folders();
-  REQUIRE(folders.ok());
-  Result<RunFolders> runs = RunFolders::open(folders.value().state);
-  REQUIRE(runs.ok());
-  {
-    RunFolders::Run run = std::move(runs.value().make()).value();
-    AttemptOrder order;
-    order.job = run.job;
-    order.description.spec.command = {"train"};
-    REQUIRE(run.folder.write_order(order, {"", Instant{5}}).ok());
-    REQUIRE(run.folder.write_staged({}).ok());
-    std::filesystem::create_directories(run.folder.work_path());
-    const posix::Fd file(::open((run.folder.work_path() + "/model.pt").c_str(),
-                                O_CREAT | O_WRONLY | O_CLOEXEC, 0644));
-    REQUIRE(file.valid());
-  }
-  CHECK(user.call(cmd::get_command, {"--local", "last", "*.csv", "--into", "made"}) == 1);
-  CHECK_FALSE(std::filesystem::exists("made"));
-  CHECK(user.call(cmd::get_command, {"--local", "last", "--into", "made"}) == 0);
-  CHECK(std::filesystem::exists("made/model.pt"));
 }
 
 }  // TEST_SUITE("commands")

@@ -62,7 +62,8 @@ TEST_CASE("every command keeps its number in the log") {
                                           "repeat submit",
                                           "recall calls",
                                           "change rules",
-                                          "evict"};
+                                          "evict",
+                                          "import"};
   REQUIRE(all.size() == names.size());
   for (std::size_t number = 0; number < all.size(); ++number)
     CHECK(name_of(all[number]) == names[number]);

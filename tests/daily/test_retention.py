@@ -1,5 +1,4 @@
 """A job's source lasts as long as the job. A peer first checks ages a minute after it starts."""
-import pytest
 from cluster import Cluster
 from conftest import eventually
 from members import ok
@@ -7,7 +6,6 @@ from members import ok
 DAY_MS = 86_400_000
 
 
-@pytest.mark.keeps_files
 def test_a_source_is_kept_for_a_week(gpl, run):
     with Cluster(gpl, run.base, 1) as lab:
         node = lab.nodes[0]

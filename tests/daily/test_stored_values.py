@@ -10,7 +10,6 @@ from test_functions import HEAD, script, with_package
 from test_log_copies import destroy, remove
 from test_spawn import DO
 
-pytestmark = pytest.mark.keeps_files
 
 LOSES_VALUES = HEAD + """
 def step(name):

@@ -1,8 +1,8 @@
 """What the end-to-end tests share: the binary, an isolated environment, and a look for leftovers.
 
 Every test has a folder of its own with an empty home, configuration, state and TMPDIR. After it,
-no process that it started may be alive, TMPDIR must be empty, and no job may have kept anything,
-unless the test is marked `keeps_files`. No gpl process may have crashed: see crashes.py.
+no process that it started may be alive, except a private queue, and TMPDIR must be empty.
+No gpl process may have crashed: see crashes.py.
 """
 import contextlib
 import ctypes
@@ -43,7 +43,6 @@ def pytest_configure(config):
         raise pytest.UsageError("the tests would send their commands to this machine's system worker: "
                                 "run them as a user outside the group gpl")
     config.pluginmanager.register(crashes)
-    config.addinivalue_line("markers", "keeps_files: files of a job are kept after the test")
     # Whatever a killed gpl leaves is handed to this process, where the leak check finds it.
     ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
     # A shell starts what it puts in the background with these ignored, and no child could trap them.
@@ -228,9 +227,12 @@ class Place:
         process.stdout, process.stderr = map(_without_read_ahead, (process.stdout, process.stderr))
         return process
 
-    def jobs(self):
-        """The folders of jobs in the state."""
-        return [path for path in self.state.glob("gpl/*/jobs/*") if path.name.isdigit()]
+    def stop_private_queue(self):
+        """Stops those that this test has started, which would exit only after five minutes."""
+        for process in alive():
+            if process.name == "gpl-queue":
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(process.pid, signal.SIGTERM)
 
     def write_config(self, text):
         (self.config / "gpl").mkdir(exist_ok=True)
@@ -291,23 +293,19 @@ def _wait_until_none_is_alive(seconds):
 
 
 @pytest.fixture
-def run(gpl, request):
+def run(gpl):
     """A `Place`: run("run", "--", "true") is `gpl run -- true` in an isolated environment."""
     # Where a real person works, and on a file system that holds modes and long names.
     base = pathlib.Path(tempfile.mkdtemp(prefix="gpl-e2e-"))
     place = Place(gpl, base)
     yield place
     try:
-        for mark in place.state.glob("gpl/*/peer/private"):  # Its peer would exit only after five minutes.
-            place.command(*(as_nobody() if mark.stat().st_uid == NOBODY else []), gpl, "worker", "stop")
+        place.stop_private_queue()
         survivors = _wait_until_none_is_alive(5.0)
         _reap()
         assert not survivors, f"processes are left: {survivors}"
         temporary = [str(path) for path in place.tmp.rglob("*")]
         assert not temporary, f"temporary files are left: {temporary}"
-        if not request.node.get_closest_marker("keeps_files"):
-            kept = [str(path) for job in place.jobs() for path in [job, *job.rglob("*")]]
-            assert not kept, f"jobs have left files: {kept[:20]}"
     finally:
         subprocess.run(["chmod", "-R", "u+rwX", base], stderr=subprocess.DEVNULL, check=False)
         # rm copes with paths that are longer than a system call takes.
@@ -365,6 +363,7 @@ class Peer:
         """Its keeper ends by itself, but for one whose jobs the test has left running."""
         if self.process and self.process.poll() is None:
             self.stop()
+        self.place.stop_private_queue()
 
         def is_gone():
             pid = self.keeper()

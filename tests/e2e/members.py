@@ -3,7 +3,7 @@
 
 def ok(machine, *words, **options):
     done = machine(*words, **options)
-    assert done.returncode == 0, f"{machine.name}: gpl {words}: {done.stderr.decode()}"
+    assert done.returncode == 0, f"{getattr(machine, 'name', 'here')}: gpl {words}: {done.stderr.decode()}"
     return done.stdout.decode().strip()
 
 

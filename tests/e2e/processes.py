@@ -49,6 +49,11 @@ def alive(pid=None):
     return [process for process in descendants(pid) if process.state not in "ZX"]
 
 
+def besides_queue():
+    """What is alive, except the processes of a private queue that outlast a job."""
+    return [process for process in alive() if process.name not in ("gpl-queue", "gpl-queue-watch", "gpl-keeper", "gpl-sync")]
+
+
 def zombies(pid=None):
     return [process for process in descendants(pid) if process.state == "Z"]
 

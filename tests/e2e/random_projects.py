@@ -6,6 +6,9 @@ from shlex import quote
 LAYOUTS = ["git", "submodule", "project file", "git", "plain"]
 DIRECTORIES = ["exp", "exp/deep/er", "data", "my runs", "größe", "_", "work"]
 NAMES = ["a.txt", "config.yaml", "two words", "-dash", "it's", "ü", ".hidden", "x[1]", "$v"]
+VARIABLES = ["SEED", "learning_rate", "WANDB_MODE", "MY_TOOL_OPTIONS", "_X1"]
+VALUES = ["3", "", "two words", "it's $5", "größe", "a=b,c", "one\ntwo"]
+READERS = ["cat", "cksum", 'read -r line || true; echo "$line"', "dd bs=1 count=5 status=none", "true"]
 GIT_COMMANDS = ["status --porcelain", "status -s .", "diff", "diff --stat -- .", "describe --always --dirty",
                 "rev-parse HEAD --show-prefix --show-cdup", "ls-files", "log -1 --format=%s", "submodule status"]
 
@@ -24,7 +27,26 @@ class Case:
         self.movable = ["movable"] if seed % 2 else []
         self.setup = "\n".join(self._setup())
         operations = [self._operation() for _ in range(12)]
-        self.command = "\n".join(["exec 2>&1", *operations, f"exit {self.random.choice([0, 0, 3])}"])
+        code = self.random.choice([0, 0, 3]) if seed % 4 else 0
+        self.command = "\n".join(["exec 2>&1", *operations, *self._state(seed % 4 == 0), f"exit {code}"])
+
+    def _state(self, has_background_work):
+        """Operations that use the caller's variables and input, or continue after the command."""
+        choice = self.random.choice
+        names = self.random.sample(VARIABLES, 3)
+        settings = " ".join(f"{name}={quote(choice(VALUES))}" for name in names)
+        data = choice(["seq 3", "seq 40000", "printf 'no newline'", "true"])
+        source = choice([f"{data} | {{ RUN; }}", f'f=$(mktemp); {data} > "$f"; {{ rm "$f"; RUN; }} < "$f"'])
+        self._caller = source.replace("RUN", f"{settings} COMMAND || code=$?; cksum; exit $code")
+        # The names are assembled, so that reading the command does not reveal them.
+        yield from (f"printenv {name[0]}''{name[1:]} || echo unset" for name in self.random.sample(VARIABLES, 4))
+        yield choice(READERS)
+        if has_background_work:
+            yield f"(timeout 1.1 yes >/dev/null || echo late > {self._spell(self._new_name())}) &"
+
+    def caller(self, command):
+        """Shell code that runs `command` with the generated variables and input, and shows the input that is left."""
+        return self._caller.replace("COMMAND", command)
 
     def _new_name(self, directory=None):
         self.count += 1

@@ -170,15 +170,21 @@ def check_private_queue(place):
     assert [succeed(place, "logs", name) for name in ("ended", "queued")] == ["out\n", "2000\nsealed\n"]
     succeed(place, "get", "ended")
     succeed(place, "get", "L1")
+    assert place("wait", "local").returncode == 4
     assert [(place.work / name).read_text() for name in ("result.txt", "local.txt")] == ["2000\n", "kept\n"]
     assert submit(place, "new", "true") == 4
 
 
 def check_local_history(place):
+    assert "local.txt" in succeed(place, "ls", "L1")
     [run] = json.loads(succeed(place, "history", "--json"))["jobs"]
     assert (run["name"], run["outcome"], run["command"][:2]) == ("local", "exited 4", ["sh", "-c"])
     succeed(place, "get", "L1", "--into", "local")
     assert (place.work / "local" / "local.txt").read_text() == "kept\n"
+    [job] = json.loads(succeed(place, "status", "--json", "L1"))["jobs"]
+    assert (job["job"], job["name"]) == (1, "local") and 0 < run["started_ms"] <= run["ended_ms"]
+    assert place("wait", "L1").returncode == 4
+    assert not list(place.state.glob("gpl/*/jobs/[0-9]*"))
 
 
 def check_jobs(place):

@@ -163,7 +163,9 @@ class Survey:
     def variables(self, label, *options, command=("env",)):
         names = re.findall(r"^(?:\[?\d+\]?:? )?([A-Za-z_0-9]+)=", succeed(self.place, "run", *options, "--", *command),
                            re.M)
-        self.entries |= {f"variable {label} {name}" for name in names if name not in SET_BY_SHELL | INTERNAL}
+        inherited = {"DOCKER_HOST", "XDG_CONFIG_HOME", "XDG_STATE_HOME"}  # from the test
+        self.entries |= {f"variable {label} {name}" for name in names
+                         if name not in SET_BY_SHELL | INTERNAL | inherited and not name.startswith("_GPL_")}
 
     def python(self):
         path = succeed(self.place, "python", "--path").strip()
@@ -185,6 +187,12 @@ def equip(place):
     git = make_git(place.work)
     git("add", ".")
     git("commit", "-m", "Add files")
+
+
+def delete_private_queue(place):
+    """Its jobs would otherwise count in the next part of the survey."""
+    if any(place.state.glob("gpl/*/peer/private")):
+        place("leave", "--force", check=True)
 
 
 def use_without_cluster(survey):
@@ -294,7 +302,9 @@ def use(place, known):
         survey.keys("service-file", "gpl-job.5.scd", place.base / "job.toml", ["serve", place.base / "job.toml"], known)
     survey.keys("config", "gpl.toml.5.scd", place.write_config(""), ["run", "--", "true"], known)
     equip(place)
+    delete_private_queue(place)
     use_without_cluster(survey)
+    delete_private_queue(place)
     worker = start_worker(place)
     try:
         use_cluster(survey)

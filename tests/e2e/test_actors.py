@@ -3,14 +3,13 @@ import socket
 import subprocess
 import sys
 
-import pytest
 from machines import cluster, machines
 from members import ok
 from namespaces import needs_namespaces
 from test_functions import HEAD, caller, laptop, notebook, pair, script, with_package  # noqa: F401
 from test_hostile import framed, pack
 
-pytestmark = [needs_namespaces, pytest.mark.keeps_files]
+pytestmark = needs_namespaces
 
 OPEN_TUNNEL = 46
 HELLO = b"\1" + pack([0, [0, [6, 6, b"test"]]])

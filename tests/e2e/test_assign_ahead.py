@@ -10,8 +10,6 @@ from conftest import eventually
 from gates import Gate
 from members import ok
 
-pytestmark = pytest.mark.keeps_files
-
 
 @pytest.fixture
 def cluster(gpl, run):

@@ -36,9 +36,8 @@ def test_an_array_script_writes_its_files_and_skips_site_options(peer, run):
     assert (run.work / "logs/1.err").read_text() == "oops\n"
 
 
-def test_exclude_does_not_stop_a_local_run(run):
-    done = succeed(run, "run", script(run, [f"-x {os.uname().nodename}"], "true"))
-    assert b"no effect on a local run" in done.stderr
+def test_exclude_does_not_stop_a_plain_run(run):
+    succeed(run, "run", script(run, [f"-x {os.uname().nodename}"], "true"))
 
 
 def test_an_invalid_exclude_is_refused(run):
@@ -79,7 +78,7 @@ def test_a_windows_script_outside_the_directory_runs(run, flags):
     assert (run.work / "sub/out").read_text() == "hi\n"
 
 
-@pytest.mark.parametrize("directive, wanted", [("-J x", "1--"), ("--export=ALL,B=2", "1-2-3"), ("--export=NONE", "--")])
+@pytest.mark.parametrize("directive, wanted", [("-J x", "1--3"), ("--export=A", "1--"), ("--export=ALL,B=2", "1-2-3"), ("--export=NONE", "--")])
 def test_export_selects_the_variables(run, directive, wanted):
     script(run, [directive], 'echo "$A-$B-$(printenv C)"')
     assert lines(succeed(run, "run", "job.sbatch", env={"A": "1", "C": "3"}).stdout) == [wanted]

@@ -4,7 +4,7 @@ from namespaces import needs_namespaces
 from test_function_values import DO
 from test_functions import pair, script  # noqa: F401
 
-pytestmark = [needs_namespaces, pytest.mark.keeps_files]
+pytestmark = needs_namespaces
 
 
 def test_an_argument_is_stored_once_and_sent_again_only_after_a_change(pair):  # noqa: F811

@@ -14,7 +14,6 @@ from conftest import eventually
 from members import ok
 from test_functions import script, with_package
 
-pytestmark = pytest.mark.keeps_files
 
 BURST = """
     futures = [gpulayer.function(abs).submit(-n) for n in range(COUNT)]

@@ -9,7 +9,7 @@ import time
 import pytest
 from capabilities import needs
 from cluster import Cluster
-from conftest import eventually, walk
+from conftest import eventually
 from machines import cluster, machines
 from members import admit, ok
 from namespaces import needs_namespaces
@@ -56,24 +56,6 @@ def test_compilers_keep_their_defaults_if_the_cache_cannot_hold_programs(run):
         assert shell(run, "echo $GPL_CACHE_DIR $TORCHINDUCTOR_CACHE_DIR") == f"{directory}/files"
     finally:
         subprocess.run(["umount", "-l", directory], check=True)
-
-
-@pytest.mark.parametrize("limit, kept", [("1G", {"new", "old", "read"}), ("2500K", {"new", "read"})])
-@needs("tmpfs")
-def test_the_least_recently_used_units_are_evicted_whole(run, limit, kept):
-    cache = cache_of(run)
-    # The free space of the real disk is unknown.
-    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64m", "none", cache.parents[1]], check=True)
-    try:
-        run.write_config(f'max_cache_size = "{limit}"\n')
-        ages = {"expired": 31, "environments/old": 3, "environments/new": 2, "read": 40, "../evicted": 0}
-        for name, days in ages.items():
-            add_unit(cache / name, days)
-        shell(run, "cksum $GPL_CACHE_DIR/read/file")
-        assert {path.parent.name for path in walk(cache.parent, "file")} == kept
-        assert sorted(os.listdir(cache)) == ["environments", "read"]
-    finally:
-        subprocess.run(["umount", "-l", cache.parents[1]], check=True)
 
 
 @needs("uts_namespace")

@@ -1,11 +1,9 @@
 """The option `checkpoint` of Python calls."""
-import pytest
 from cluster import Cluster
 from conftest import eventually
 from test_functions import script, with_package
 from test_habits import said
 
-pytestmark = pytest.mark.keeps_files
 
 STEPS = """
 import os, pathlib, signal, sys, time

@@ -1,9 +1,8 @@
 """Python calls whose output files cannot be downloaded."""
-import pytest
 from namespaces import needs_namespaces
 from test_functions import caller, laptop, pair, script  # noqa: F401
 
-pytestmark = [needs_namespaces, pytest.mark.keeps_files]
+pytestmark = needs_namespaces
 
 
 def test_a_failed_download_fails_every_kind_of_call(caller):  # noqa: F811

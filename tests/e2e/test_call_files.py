@@ -12,7 +12,6 @@ from members import ok
 from power import KEEP_JOURNAL, Disk
 from test_functions import script, with_package
 
-pytestmark = pytest.mark.keeps_files
 
 TRAINING = """import os, time
 def train(seconds):

@@ -8,7 +8,6 @@ from members import ok
 from test_bursts import entries
 from test_functions import script, with_package
 
-pytestmark = pytest.mark.keeps_files
 
 COUNT, SLOW = 200, 100
 

@@ -82,15 +82,14 @@ def test_metrics_are_read_through_ssh(gpl):
         assert losses(compare(laptop, "last", *BY_LOSS)) == [1, 2]
 
 
-@pytest.mark.keeps_files
-def test_local_runs_are_compared_without_a_cluster(run):
+def test_jobs_are_compared_without_a_cluster(run):
     (run.work / "train.py").write_text(TRAIN)
     for width in 8, 32:
         run("run", "--", "/usr/bin/python3", "train.py", "--lr", "0.01", "--width", width, check=True)
     table = compare(run, "all", "--metrics", "metrics.json", "--sort", "loss")
-    assert [(each["id"], each["details"]["arg.width"]) for each in table["runs"]] == [("L2", "32"), ("L1", "8")]
+    assert [(each["id"], each["details"]["arg.width"]) for each in table["runs"]] == [("2", "32"), ("1", "8")]
     assert b"use --metrics metrics.json" in run("compare", "all").stderr
-    assert "no kept file" in compare(run, "L1", *BY_LOSS, code=1)["runs"][0]["problem"]
+    assert compare(run, "L1")["runs"][0]["id"] == "L1"
 
 
 @pytest.mark.parametrize("arguments, message", [

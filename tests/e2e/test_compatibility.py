@@ -33,7 +33,6 @@ def test_the_recorded_types_of_the_last_release_never_change():
     assert hashlib.sha256((CASES / "wire" / "stored-0.4.0.txt").read_bytes()).hexdigest().startswith("1b9e98ecac92511a")
 
 
-@pytest.mark.keeps_files
 @pytest.mark.parametrize("archive", [name for name in ARCHIVES if name not in CLUSTERS + PRIVATE_QUEUES])
 def test_a_released_state_directory_opens_whole(run, archive):
     unpack(run, archive)
@@ -47,7 +46,6 @@ def test_a_released_state_directory_opens_whole(run, archive):
 
 
 @needs("ptrace")
-@pytest.mark.keeps_files
 @pytest.mark.parametrize("archive", [name for name in ARCHIVES if name.count("-") == 1 and name.endswith("-snapshot")])
 def test_kills_around_the_cut_lose_nothing(run, archive):
     log = unpack(run, archive) / "peer" / "log"
@@ -75,7 +73,6 @@ def test_kills_around_the_cut_lose_nothing(run, archive):
     worker.end()
 
 
-@pytest.mark.keeps_files
 @pytest.mark.parametrize("archive", PRIVATE_QUEUES)
 def test_a_released_private_queue_opens_whole(run, archive):
     unpack(run, archive)
@@ -93,7 +90,6 @@ def test_a_released_cluster_opens_whole(gpl, archive):
             released_cluster.check_level_5(everyone)
 
 
-@pytest.mark.keeps_files
 def test_the_public_surface_changes_only_as_the_changelog_says(run):
     recorded = surface.recorded()
     found = surface.use(run, recorded)
@@ -149,7 +145,8 @@ def test_python_takes_a_memory_size_without_a_unit(run):
     path = succeed(run, "python", "--path").strip()
     done = run.command(sys.executable, "-B", "-c", program, env={"PYTHONPATH": path})
     assert (done.returncode, done.stdout) == (0, b"1 2\n")
-    assert set(done.stderr.decode().splitlines(keepends=True)) == {warning("--memory")}
+    # The interpreter exceeds that size, which the queue may also report.
+    assert {line for line in done.stderr.decode().splitlines(keepends=True) if "(peak " not in line} == {warning("--memory")}
 
 
 @pytest.mark.parametrize("source", ["--memory", "gpl.toml: memory"])

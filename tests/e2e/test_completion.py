@@ -111,10 +111,9 @@ def test_bash_leaves_the_command_to_its_own_completion(place):
     assert offered_by_bash(place, "gpl", "run", "--", "mine", "m", before=own) == {"mine"}
 
 
-@pytest.mark.keeps_files
 def test_bash_offers_the_jobs_that_have_files(place):
     assert place("run", "--quiet", "--", "touch", "made").returncode == 0
-    assert offered_by_bash(place, "gpl", "get", "") == {"last", "all", "L1"}
+    assert offered_by_bash(place, "gpl", "get", "") == {"last", "all", "1"}
 
 
 def test_bash_function_works_under_the_strict_options(place):

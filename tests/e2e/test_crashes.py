@@ -13,8 +13,6 @@ import pytest
 from conftest import ROOT, Peer, binary, eventually
 from processes import guard_of
 
-pytestmark = pytest.mark.keeps_files
-
 
 def crash(run, pid, role, number=signal.SIGSEGV):
     """Returns the report without its prefix."""

@@ -66,6 +66,7 @@ def test_a_container_gets_only_its_card(run, docker):
     job = ("run", "--gpus", "1", *IMAGE, "printenv", "CUDA_VISIBLE_DEVICES")
     assert "NVIDIA Container Toolkit" in refused(run, *job, code=125)
     (run.bin / "nvidia-container-runtime-hook").touch(0o755)
+    eventually(lambda: run(*job).returncode == 0)  # The queue tests the runtime again after 5 s.
     assert ok(run, *job) == "0"
     assert f'--gpus="device={gpus.case["gpus"][1]["uuid"]}"' in docker.calls[0]
 

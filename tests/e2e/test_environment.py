@@ -1,4 +1,4 @@
-"""The environment of a job: the variables that it gets, and no others."""
+"""The environment of a job: the variables that gpl sets, and those that it passes on."""
 import os
 import pwd
 import socket
@@ -8,7 +8,8 @@ from capabilities import needs
 from conftest import IS_PORTABLE, PATH, lines
 
 ALWAYS = {"PATH", "HOME", "USER", "SHELL", "TMPDIR", "PYTHONUNBUFFERED", "GPL_JOB_ID",
-          "GPL_TASK_ID", "GPL_ATTEMPT", "GPL_PEER", "GPL_GPUS", "CUDA_VISIBLE_DEVICES",
+          "GPL_TASK_ID", "GPL_ATTEMPT", "GPL_PEER", "GPL_PEERS", "GPL_XDG_CONFIG_HOME", "GPL_XDG_STATE_HOME",
+          "GPL_GPUS", "CUDA_VISIBLE_DEVICES",
           "ROCR_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES", "MASTER_PORT", "PET_MASTER_PORT",
           "GPL_CACHE_DIR", "TORCHINDUCTOR_CACHE_DIR", "TRITON_CACHE_DIR", "CUDA_CACHE_PATH", "CUPY_CACHE_DIR"}
 if IS_PORTABLE:
@@ -39,7 +40,7 @@ def test_of_a_caller_with_an_empty_environment(run):
     settings = [f"{name}={value}" for name, value in bare(run).items()]
     done = run.command("env", "-i", *settings, run.gpl, "run", "--", "cat", "/proc/self/environ")
     got = variables(done.stdout)
-    assert set(got) == ALWAYS
+    assert set(got) == ALWAYS | set(bare(run))
     assert got["PATH"] == "/usr/local/bin:/usr/bin:/bin"
     assert (got["HOME"], got["USER"], got["SHELL"]) == (
         user().pw_dir, user().pw_name, user().pw_shell)
@@ -50,19 +51,15 @@ def test_of_a_caller_with_an_empty_environment(run):
 
 
 def test_of_a_caller_with_a_rich_environment(run):
-    rich = {"SECRET": "s", "PYTHONPATH": "/x", "LD_LIBRARY_PATH": "/x", "EDITOR": "vi", "PWD": "/",
-            "SLURM_JOB_ID": "1", "SLURM_ARRAY_TASK_ID": "2", "OMPI_COMM_WORLD_RANK": "3",
-            "PMI_RANK": "4", "CUDA_VISIBLE_DEVICES": "0,1", "HIP_VISIBLE_DEVICES": "0",
-            "ROCR_VISIBLE_DEVICES": "0", "VIRTUAL_ENV": "/venv", "LC_ALL": "C",
-            "OMP_NUM_THREADS": "9", "GPL_JOB_ID": "77", "TERM": "xterm", "SSH_AUTH_SOCK": "/x"}
-    got = environment(run, env=rich)
-    assert set(got) == ALWAYS | {"LANG", "VIRTUAL_ENV"}
-    assert got["PATH"] == f"{run.bin}:{PATH}"
-    assert (got["LANG"], got["VIRTUAL_ENV"], got["GPL_JOB_ID"]) == ("C.UTF-8", "/venv", "1")
-    assert got["CUDA_VISIBLE_DEVICES"] == got["ROCR_VISIBLE_DEVICES"] == ""
+    rich = {"SECRET": "s", "PYTHONPATH": "/x", "LD_LIBRARY_PATH": "/x", "EDITOR": "vi", "USER": "somebody",
+            "OMPI_COMM_WORLD_RANK": "3", "VIRTUAL_ENV": "/venv", "LC_ALL": "C", "OMP_NUM_THREADS": "9",
+            "TERM": "xterm", "SSH_AUTH_SOCK": "/x", "PATH": f"{run.bin}:/x:{PATH}", "HOME": str(run.home)}
+    got = environment(run, env={**rich, "PWD": "/", "CUDA_VISIBLE_DEVICES": "0,1", "GPL_TASK_ID": "77"})
+    assert rich.items() <= got.items() and "PWD" not in got
+    assert (got["CUDA_VISIBLE_DEVICES"], got["GPL_TASK_ID"]) == ("", "0")
 
 
-def test_home_user_and_shell_are_those_of_passwd(run):
+def test_in_a_cluster_home_user_and_shell_are_those_of_passwd(peer, run):
     got = environment(run, env={"USER": "somebody", "SHELL": "/bin/false", "LOGNAME": "x"})
     assert (got["HOME"], got["USER"], got["SHELL"]) == (
         user().pw_dir, user().pw_name, user().pw_shell)
@@ -108,20 +105,16 @@ def test_env_without_a_name_is_a_usage_error(run, word):
     assert done.returncode == 2 and done.stderr.startswith(b"gpl: ")
 
 
-def test_forward_env_forwards_by_globs(run):
-    run.write_config('forward_env = ["WANDB_*", "HF_?OME", "EXACT"]\n')
-    got = environment(run, env={"WANDB_MODE": "offline", "WANDB_": "e", "HF_HOME": "/hf",
-                                "HF_XXHOME": "no", "EXACT": "1", "EXACTLY": "no"})
-    assert {name for name in got if name not in ALWAYS} == {
-        "LANG", "WANDB_MODE", "WANDB_", "HF_HOME", "EXACT"}
+def test_forward_env_forwards_by_globs(peer, run):
+    run.write_config('forward_env = ["WANDB_*", "HF_?OME", "A_TOKEN"]\n')
+    mine = {"WANDB_KEY": "k", "HF_HOME": "/hf", "HF_HUB_CACHE": "/no", "A_TOKEN": "t", "A_TOKEN_2": "t"}
+    assert set(mine) & set(environment(run, env=mine)) == {"WANDB_KEY", "HF_HOME", "A_TOKEN"}
 
 
-def test_forward_env_cannot_bring_what_is_the_jobs_own(run):
+def test_forward_env_cannot_bring_what_is_the_jobs_own(peer, run):
     run.write_config('forward_env = ["*"]\n')
-    got = environment(run, env={"SLURM_JOB_ID": "5", "PMI_RANK": "1", "OMPI_X": "2", "ANY": "1",
-                                "GPL_JOB_ID": "99"})
-    assert got["ANY"] == "1" and got["GPL_JOB_ID"] == "1"
-    assert not {"SLURM_JOB_ID", "PMI_RANK", "OMPI_X"} & set(got)
+    got = environment(run, env={"SLURM_JOB_ID": "5", "PMI_RANK": "1", "OMPI_X": "2", "GPL_JOB_ID": "99"})
+    assert got["GPL_JOB_ID"] == "1" and not {"SLURM_JOB_ID", "PMI_RANK", "OMPI_X"} & set(got)
     assert got["TMPDIR"] != str(run.tmp) and got["HOME"] == user().pw_dir
 
 

@@ -70,16 +70,11 @@ def test_wrong_options_of_nodes_are_refused_with_a_word(run, words):
     assert not (run.base / "ran").exists()
 
 
-@pytest.mark.parametrize("words", [
-    ["--retries", "1"], ["--on-loss", "wait"], ["--priority", "1"], ["--after", "1"], ["--allow-pending"],
-    ["--nodes", "2"], ["--array", "0-9"], ["--each-line", "/etc/passwd"],
-])
-def test_options_that_need_a_cluster_are_refused_on_a_login_node(run, words):
+@pytest.mark.parametrize("words, code", [(["--retries", "1"], 0), (["--array", "0-3"], 0), (["--nodes", "2"], 125), (["--after", "1"], 125)])
+def test_a_login_node_runs_what_one_machine_can(run, words, code):
     provide(run.bin, sbatch="echo slurm 23.11.4")
-    done = run("run", *words, "--", "touch", str(run.base / "ran"))
-    assert done.returncode == 2
-    assert words[0] in said(done) and "gpl worker" in said(done)
-    assert not (run.base / "ran").exists()
+    assert run("run", *words, "--", "touch", str(run.base / "ran")).returncode == code
+    assert (run.base / "ran").exists() == (code == 0)
 
 
 def test_an_unknown_key_of_the_configuration_names_the_line_and_the_nearest(run):
@@ -152,31 +147,29 @@ def test_a_worker_names_the_log_file_that_it_cannot_open(run, options, name, cau
 
 @pytest.fixture
 def small_disk(run):
-    """A script's start that puts 2 MB under the state folder, in a mount namespace of its own."""
+    """A script's start that puts 32 MB under the state folder, in a mount namespace of its own."""
     require("mount_namespace")
-    mount = ["unshare", "-m", "sh", "-c", 'mount -t tmpfs -o size=2m none "$XDG_STATE_HOME"']
+    mount = ["unshare", "-m", "sh", "-c", 'mount -t tmpfs -o size=32m none "$XDG_STATE_HOME"']
 
     def with_small_disk(script):
         return run.command(*mount[:-1], mount[-1] + " && " + script)
     return with_small_disk
 
 
-def test_a_disk_that_is_full_before_the_command_starts_is_told_and_nothing_is_left(run, small_disk):
+def test_a_disk_that_is_full_before_the_command_starts_is_told(run, small_disk):
     with open(run.work / "large", "wb") as file:
-        file.write(os.urandom(4 << 20))
-    done = small_disk(f"{{ gpl run -- touch {run.base}/ran; echo $?;"
-                      'find "$XDG_STATE_HOME" -path "*/jobs/[0-9]*"; }')
+        file.write(os.urandom(40 << 20))
+    done = small_disk(f"{{ gpl run -- touch {run.base}/ran; echo $?; }}")
     assert lines(done.stdout) == ["125"]
-    assert "large" in said(done) and "No space left" in said(done)
+    assert "No space left" in said(done)
     assert not (run.base / "ran").exists()
 
 
 def test_a_disk_that_the_job_fills_is_the_jobs_own_affair(run, small_disk):
-    done = small_disk("{ gpl run --out made -- sh -c 'head -c 5000000 /dev/zero >made';"
-                      'echo $?; find "$XDG_STATE_HOME" -path "*/jobs/[0-9]*"; }')
+    done = small_disk("{ gpl run --out made -- sh -c 'head -c 50000000 /dev/zero >made'; echo $?; }")
     assert lines(done.stdout) == ["1"]
     assert b"No space left" in done.stderr
-    assert 0 < (run.work / "made").stat().st_size < 5_000_000
+    assert 0 < (run.work / "made").stat().st_size < 50_000_000
 
 
 def test_a_full_disk_does_not_lose_what_a_job_has_made(run, small_disk):

@@ -3,15 +3,12 @@ import json
 import re
 import sys
 
-import pytest
 from cluster import Cluster
 from conftest import eventually, make_git, worker_cpus
 from fake_gpus import add_gpu_node
 from members import admit, history, ok, refused
 from test_habits import gate, job, said
 from test_members import lab
-
-pytestmark = pytest.mark.keeps_files
 
 
 def install(place, version):
@@ -114,10 +111,10 @@ def test_a_name_of_two_active_jobs_is_not_guessed_and_an_array_gets_a_new_limit(
     said(run, "cancel", "--wait", "all")
 
 
-def test_local_runs_have_names_too(run):
+def test_plain_runs_have_names_too(run):
     for text in ("old", "new"):
         said(run, "run", "--name", "base", "--", "sh", "-c", f"echo {text} > m")
-    assert "several local runs" in said(run, "forget", "base", code=2)
+    assert "several jobs" in said(run, "forget", "base", code=2)
     said(run, "get", "base")
     assert (run.work / "m").read_text() == "new\n"
 

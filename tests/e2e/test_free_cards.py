@@ -96,9 +96,10 @@ def test_a_local_run_gets_the_next_turn_on_a_card_that_a_cluster_keeps_busy(run,
 def test_jobs_avoid_a_card_that_a_local_run_holds(cluster):
     lab1 = add_gpu_node(cluster, 2)
     variables = [f"{name}={value}" for name, value in lab1.place.env.items()]
-    script = 'until "$0" top | grep -q "local job"; do sleep 0.2; done; "$0" run --gpus 1 -- printenv GPL_GPUS'
+    script = 'until "$0" top | grep -q "in another cluster"; do sleep 0.2; done; "$0" run --gpus 1 -- printenv GPL_GPUS'
     assert ok(lab1, "run", "--local", "--gpus", "1", "--", "env", "-i", *variables,
               "sh", "-c", script, lab1.place.gpl) == "cuda:1"
+    lab1.place.stop_private_queue()
 
 
 def test_jobs_wait_for_the_fabric(cluster):

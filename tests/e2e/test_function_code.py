@@ -1,12 +1,11 @@
 """Warm interpreters, and functions as people write them."""
 import sys
 
-import pytest
 from namespaces import needs_namespaces
 from pythons import Venv
 from test_functions import caller, laptop, pair, script, with_package  # noqa: F401
 
-pytestmark = [needs_namespaces, pytest.mark.keeps_files]
+pytestmark = needs_namespaces
 
 DO = """
     @gpulayer.function

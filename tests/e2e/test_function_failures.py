@@ -12,7 +12,7 @@ from test_functions import script, with_package
 from test_members import lab, start
 from test_needs import card
 
-pytestmark = [needs_namespaces, pytest.mark.keeps_files]
+pytestmark = needs_namespaces
 
 MARKS = """
         import asyncio, concurrent.futures, pathlib, signal, subprocess

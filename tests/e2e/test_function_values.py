@@ -9,7 +9,7 @@ from machines import cluster, machines
 from namespaces import needs_namespaces
 from test_functions import caller, laptop, notebook, pair, script, with_package  # noqa: F401
 
-pytestmark = [needs_namespaces, pytest.mark.keeps_files]
+pytestmark = needs_namespaces
 
 DO = """
     import numpy, signal, subprocess
@@ -127,12 +127,6 @@ def test_a_coalesced_submit_keeps_the_options_of_its_moment_and_can_be_cancelled
         saves = do.options(coalesce=True, out="*.txt")
         futures = [saves.submit("time.sleep(value / 10) or open(f'{value}.txt', 'w').close()", n) for n in range(4)]
         assert all(future.result() or os.path.exists(f"{n}.txt") for n, future in enumerate(futures))""")
-
-
-def test_without_a_cluster_calls_are_not_coalesced(run):
-    script(with_package(run), DO, """
-        futures = [do.options(coalesce=True).submit("1") for _ in range(3)]
-        assert len({id(future._number) for future in futures}) == sum(future.result() for future in futures) == 3""")
 
 
 def test_a_callback_can_pass_on_a_future_that_depends_on_its_own(alone):

@@ -1,7 +1,6 @@
 """Python functions: gpl call, gpl map and gpulayer, from a laptop to a box that sees none of its files."""
 import itertools
 import json
-import os
 import pickle
 import re
 import signal
@@ -16,7 +15,7 @@ from namespaces import needs_namespaces
 from pythons import Venv
 from test_needs import card
 
-pytestmark = [needs_namespaces, pytest.mark.keeps_files]
+pytestmark = needs_namespaces
 
 
 def with_package(place):

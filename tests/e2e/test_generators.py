@@ -1,11 +1,10 @@
 """Streams of functions and methods, async actors and concurrency."""
 import sys
 
-import pytest
 from namespaces import needs_namespaces
 from test_functions import caller, laptop, pair, script  # noqa: F401
 
-pytestmark = [needs_namespaces, pytest.mark.keeps_files]
+pytestmark = needs_namespaces
 
 SOURCE = """
     import asyncio, itertools, threading

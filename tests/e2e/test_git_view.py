@@ -3,7 +3,6 @@ import pytest
 from conftest import make_git
 from members import ok
 
-pytestmark = pytest.mark.keeps_files
 
 VIEW = """git diff-index --name-only HEAD; git diff --name-only; git describe --always --dirty; git status -s; git diff
 git submodule status --recursive"""

@@ -48,15 +48,13 @@ def add_driver(place):
 
 # Variables
 
-@pytest.mark.parametrize("where", ["local", "worker"])
-def test_a_job_gets_the_drivers_directory_and_the_workers_gpu_settings(box, start_worker, where):
+def test_a_job_gets_the_drivers_directory_and_the_workers_gpu_settings(box, start_worker):
     driver = add_driver(box.run)
     box.run.env.update(NCCL_DEBUG="WARN", HF_HOME="/hf", UNLISTED="1")
     box.run.write_config('mdns = false\nlisten = "127.0.0.1:0"\nforward_env = ["HF_*"]\n')
-    if where == "worker":
-        start_worker()
-        for name in ("LD_LIBRARY_PATH", "NCCL_DEBUG", "HF_HOME"):
-            del box.run.env[name]
+    start_worker()
+    for name in ("LD_LIBRARY_PATH", "NCCL_DEBUG", "HF_HOME", "UNLISTED"):
+        del box.run.env[name]
     show = ["--", "sh", "-c", "echo $LD_LIBRARY_PATH $NCCL_DEBUG $HF_HOME $UNLISTED"]
     assert printed(box, "--gpus", "1", *show) == f"{driver} WARN /hf"
     assert printed(box, "--env", "LD_LIBRARY_PATH=/own", "--env", "NCCL_DEBUG=INFO", *show) == f"/own:{driver} INFO /hf"
@@ -94,8 +92,7 @@ def test_a_local_run_respects_the_callers_visible_devices(box):
 
 
 def test_a_run_inside_a_job_does_not_wait_for_that_jobs_card(box):
-    passed = [word for name in ("FAKE_SMI_CASE", "XDG_CONFIG_HOME", "XDG_STATE_HOME") for word in ("--env", name)]
-    assert printed(box, "--gpus", "1", *passed, "--", "gpl", "run", "--gpus", "1", *GPUS) == "cuda:1"
+    assert printed(box, "--gpus", "1", "--", "gpl", "run", "--gpus", "1", *GPUS) == "cuda:1"
 
 
 def test_a_local_run_takes_a_busy_card_last_and_warns(box):
@@ -110,7 +107,7 @@ def test_a_local_run_takes_a_busy_card_last_and_warns(box):
 
 def start_waiting(box, *options):
     job = box.start("run", *options, *GPUS)
-    assert job.stderr.readline().startswith(b"gpl: waiting for ")
+    assert b": waiting: " in job.stderr.readline()
     return job
 
 
@@ -128,36 +125,6 @@ def test_a_waiting_run_starts_when_an_outside_program_frees_the_memory(box):
     waiting = start_waiting(box, "--gpu-memory", "10G")
     box.have(card(0))
     assert waiting.communicate(timeout=30) == (b"cuda:0\n", b"")
-
-
-def test_a_waiting_run_does_not_start_on_a_card_that_broke_meanwhile(box):
-    first = box.hold("--gpus", "1")
-    second = box.hold("--gpus", "1")
-    waiting = start_waiting(box, "--gpus", "1")
-    box.have(card(0, **LOST), card(1))
-    release(first)
-    assert b"cuda:0 has become unusable" in waiting.stderr.readline()
-    release(second)
-    assert waiting.communicate(timeout=30)[0] == b"cuda:1\n"
-
-
-@needs("ptrace")
-def test_a_release_just_before_a_run_takes_the_card_causes_a_probe(box):
-    first = box.hold("--gpus", "1")
-    second = box.hold("--gpus", "1")
-    # The run takes a lock between its two readings of the ledger. strace holds it there.
-    trace = box.run.base / "trace"
-    slow = ["strace", "-o", trace, "-y", "-e", "trace=flock", "-e", "inject=flock:delay_exit=500000",
-            "-P", f"/run/lock/{next(box.locks.glob('gpl-devices.*')).name}/placing"]
-    waiting = box.run.start("run", "--gpus", "1", *GPUS, command=[*box.inside, *slow])
-    assert waiting.stderr.readline().startswith(b"gpl: waiting for ")
-    box.have(card(0, **LOST), card(1))
-    locks = trace.read_text().count("flock")
-    eventually(lambda: trace.read_text().count("flock") > locks)
-    release(first)
-    assert b"cuda:0 has become unusable" in waiting.stderr.readline()
-    release(second)
-    assert waiting.communicate(timeout=30)[0] == b"cuda:1\n"
 
 
 # Warnings

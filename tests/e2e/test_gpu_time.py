@@ -28,7 +28,6 @@ def test_usage_shows_the_load_of_a_card(node):
     assert (header.split()[-1], row.split()[-1]) == ("BUSY", "60%")
 
 
-@pytest.mark.keeps_files
 @needs("ptrace_attach")
 def test_the_next_job_starts_before_the_results_are_durable(node, run):
     gate, started, trace = Gate(node.place), run.base / "started", run.base / "trace"

@@ -8,7 +8,7 @@ from members import ok
 from test_grid_inputs import TEXTS, rows_of
 from test_web import NO_MACHINE, Web
 
-pytestmark = [pytest.mark.keeps_files, pytest.mark.usefixtures("peer")]
+pytestmark = pytest.mark.usefixtures("peer")
 
 
 def results(directory, name):

@@ -39,7 +39,7 @@ def test_only_declared_names_are_replaced_and_the_last_varies_fastest(run):
     ("v=1 --grid v=2", "declared twice"), ("v=1 --grid V=2", "$GPL_GRID_V"), ("v=0,1:9999", "32768 bytes"),
     ("v=1:4294967296 --grid w=1:4294967296", "more than 10000000"), ("v=1,2 --array 2", "highest task number is 1"),
     ("v=1 --out {v}.pt", "Write *"), ("v=1 --checkpoint {v}", "fixed name"), ("v=1 --each-line x", "with a grid"),
-    ("v=1 w=2", "unexpected 'w=2'"), ("v=1 --local", "gpl worker")])
+    ("v=1 w=2", "unexpected 'w=2'")])
 def test_a_wrong_grid_is_refused(run, options, message):
     done = run("run", "--grid", *options.split(), "--", "echo", "{v}")
     assert done.returncode == 2 and message in done.stderr.decode()

@@ -5,9 +5,9 @@ import subprocess
 import time
 
 import pytest
-from conftest import eventually, lines
+from conftest import eventually
 from gates import Gate
-from processes import alive, guard_of
+from processes import alive, besides_queue, guard_of
 
 PYTHON = "/usr/bin/python3"
 
@@ -87,7 +87,7 @@ def start(run, daemon, beat, **options):
 
 
 def assert_all_gone(run, beat, seconds=30):
-    eventually(lambda: not alive(), seconds, "the end of every process")
+    eventually(lambda: not besides_queue(), seconds, "the end of every process")
     assert not beat.goes_on()
 
 
@@ -95,7 +95,7 @@ def assert_all_gone(run, beat, seconds=30):
 def test_a_daemon_ends_with_the_command_that_started_it(run, beat, daemon):
     done = run("run", "--", *job_with(daemon, beat, 'until [ -s "$2" ]; do sleep 0.02; done; exit 6'))
     assert done.returncode == 6
-    assert alive() == []
+    assert besides_queue() == []
     assert beat.size() > 0 and not beat.goes_on()
 
 
@@ -104,7 +104,7 @@ def test_an_interrupt_ends_daemons_too(run, beat, daemon):
     job = start(run, daemon, beat)
     job.send_signal(signal.SIGINT)
     assert job.wait(30) == 130
-    assert alive() == []
+    assert besides_queue() == []
     assert not beat.goes_on()
 
 
@@ -113,7 +113,7 @@ def test_timeout_with_kill_ends_daemons_too(run, beat, daemon):
     done = run.command("timeout", "-s", "KILL", "1", run.gpl, "run", "--", *job_with(daemon, beat))
     assert done.returncode == -signal.SIGKILL  # timeout kills its whole process group
     assert_all_gone(run, beat)
-    assert run("history").returncode == 0  # which removes what a killed gpl could not
+    assert run("wait", "last").returncode != 0
 
 
 @pytest.mark.parametrize("daemon", DAEMONS)
@@ -122,7 +122,7 @@ def test_a_killed_gpl_leaves_nothing_running(run, beat, daemon):
     job.kill()
     job.communicate()
     assert_all_gone(run, beat)
-    assert run("history").returncode == 0
+    assert run("wait", "last").returncode != 0
 
 
 @pytest.mark.parametrize("daemon", DAEMONS)
@@ -132,7 +132,7 @@ def test_a_killed_guard_leaves_nothing_running_and_is_told(run, beat, daemon):
     out, err = job.communicate(timeout=30)
     assert (job.returncode, out) == (125, b"")
     assert b"guard" in err and err.startswith(b"gpl: ")
-    assert alive() == []
+    assert besides_queue() == []
     assert not beat.goes_on()
 
 
@@ -151,12 +151,11 @@ def test_what_holds_out_against_sigterm_has_2_seconds_when_gpl_is_killed(run):
     assert job.stdout.readline() == b"ready\n"
     job.kill()
     job.communicate()
-    eventually(lambda: not alive(), 30, "the end of the job")
+    eventually(lambda: not besides_queue(), 30, "the end of the job")
     assert (run.base / "term").exists()
-    assert run("history").returncode == 0
+    assert run("wait", "last").returncode != 0
 
 
-@pytest.mark.keeps_files
 def test_a_job_saves_its_files_when_gpl_is_killed(run):
     job = run.start("run", "--", "bash", "-c",
                     "exec 2>/dev/null; trap 'echo state >checkpoint; exit' TERM; echo ready;"
@@ -164,7 +163,7 @@ def test_a_job_saves_its_files_when_gpl_is_killed(run):
     assert job.stdout.readline() == b"ready\n"
     job.kill()
     job.communicate()
-    eventually(lambda: not alive(), 30, "the end of the job")
+    eventually(lambda: not besides_queue(), 30, "the end of the job")
     assert run("get", "last").returncode == 0
     assert (run.work / "checkpoint").read_text() == "state\n"
 
@@ -216,7 +215,7 @@ def test_pkill_by_the_words_of_the_command_line_does_not_hit_the_guard(run):
 def test_a_daemon_that_ignores_sigterm_is_killed_after_the_command_has_ended(run):
     done = run("run", "--", "sh", "-c", "setsid sh -c \"trap '' TERM; sleep 600\" & exit 5")
     assert done.returncode == 5
-    assert alive() == []
+    assert besides_queue() == []
 
 
 def test_many_descendants_end_together(run):
@@ -226,7 +225,7 @@ def test_many_descendants_end_together(run):
     job.send_signal(signal.SIGTERM)
     assert job.wait(30) == 143
     job.communicate()
-    assert alive() == []
+    assert besides_queue() == []
 
 
 def test_a_child_of_the_caller_is_none_of_gpls(run):
@@ -242,11 +241,8 @@ def test_a_child_of_the_caller_is_none_of_gpls(run):
 def test_a_shell_pipeline_of_killed_jobs_leaves_nothing(run):
     job = subprocess.Popen(["bash", "-c", "gpl run -- yes | gpl run --stdin -- cat >/dev/null"],
                            cwd=run.work, env=run.env, start_new_session=True)
-    # A guard starts before its run is recorded, and the directory of an unrecorded run is kept for a minute.
     eventually(lambda: {"yes", "cat"} <= {p.name for p in alive(job.pid)}, 30, "the start of both commands")
     os.killpg(job.pid, signal.SIGKILL)
     job.wait()
-    eventually(lambda: not alive(), 30, "the end of both jobs")
-    # One scan of /proc can miss a process that forks or exits meanwhile, and that still has its run's lock.
-    eventually(lambda: run("history").returncode == 0 and not list(run.state.glob("gpl/*/jobs/[0-9]*")))
-    assert lines(run("history").stdout) == []
+    eventually(lambda: not besides_queue(), 30, "the end of both jobs")
+    assert run("wait", "1", "2").returncode != 0

@@ -11,8 +11,6 @@ from capabilities import require
 from conftest import IS_PORTABLE, Peer, eventually, make_git, walk
 from screens import screen_of
 
-pytestmark = pytest.mark.keeps_files
-
 
 @pytest.fixture(params=["local", "worker"])
 def either(request, run):
@@ -406,7 +404,7 @@ def test_words(one_cpu):
     assert "--memory 16 means 16 bytes" in said(run, "run", "--memory", "16", "--", "true")
     assert "--name needs a value" in said(run, "submit", "--name", "--quiet", "--", "true", code=2)
     assert "gpl get L1" in said(run, "run", "--local", "--", "touch", "local")
-    assert "local run" in said(run, "logs", "L1", code=2) and "job L1" in said(run, "get", "L1")
+    assert said(run, "logs", "L1") == "" and "job L1" in said(run, "get", "L1")
     assert "has stopped" in said(run, "worker", "stop") and "no worker" in said(run, "worker", "stop", code=1)
 
 

@@ -31,7 +31,6 @@ def waits_for_mount(process):
                    for path in pathlib.Path(f"/proc/{process.pid}/task").glob("*/stat"))
 
 
-@pytest.mark.keeps_files
 @pytest.mark.parametrize("use", ["directory", "output link", "environment"])
 def test_other_jobs_run_while_one_waits_for_a_mount(peer, use):
     run = peer.place

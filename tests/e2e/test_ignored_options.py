@@ -13,12 +13,11 @@ def ignored(run, command):
     ("run --no-stage --out x --follow-links -- true", ["out", "follow-links"]),
     ("run --follow-links -- true", ["follow-links"]),
     ("run --local --peers 127.0.0.1:1 -- true", ["peers"]),
-    ("run --gpu-idle-limit 1h --signal USR1 --no-build-check -- true", ["gpu-idle-limit", "signal", "no-build-check"]),
-    ("run --signal USR1 --time-limit 1h -- true", []),
+    ("run --gpu-idle-limit 1h --signal USR1 --no-build-check -- true", ["gpu-idle-limit", "no-build-check"]),
     ("run --explain --dry-run -- true", ["dry-run"]),
     ("run --quiet --no-stage --out x -- true", []),
     ("call --no-stage --stage x os:getpid", ["stage"])])
-def test_a_local_run_warns(run, command, names):
+def test_a_plain_run_warns(run, command, names):
     assert ignored(run, command) == names
 
 
@@ -34,11 +33,11 @@ def test_a_cluster_job_warns(run, peer):
 def test_options_that_the_user_did_not_give_cause_no_warning(run):
     write_files(run.work, {".gpl.toml": "out = ['x']\nno_build_check = true",
                            "main.py": "import gpulayer\nif __name__ == '__main__':\n"
-                                      "    gpulayer.function(int).options(no_stage=True, signal='USR1').remote()"})
+                                      "    gpulayer.function(int).options(no_stage=True, no_build_check=True).remote()"})
     assert ignored(run, "run --no-stage -- true") == []
     run.env["PYTHONPATH"] = succeeds(run, "python", "--path").stdout.strip()
     done = run.command("/usr/bin/python3", "-B", "main.py")
-    assert re.findall(rb"--(\S+) has no effect", done.stderr) == [b"signal"], done.stderr
+    assert re.findall(rb"--(\S+) has no effect", done.stderr) == [b"no-build-check"], done.stderr
 
 
 @pytest.mark.parametrize("options", ["--local --data ../home/set", "--data ../home/set", "--data 1:set"])

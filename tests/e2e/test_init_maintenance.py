@@ -116,7 +116,7 @@ def test_removal_deletes_everything_but_only_after_jobs_and_downloads(lab):
     ok(laptop, "run", "--on", "lab2", "--out", "fetched", "--", "sh", "-c", "echo 1 > fetched")
     ok(laptop, "run", "--on", "lab1", "--", "sh", "-c", "echo weights > model")
     report = init(laptop, "--remove", code=1)
-    assert "the output files of 1 job may be the only copy" in report and "gpl remains on lab1," in report
+    assert "whose results may be the only copy" in report and "gpl remains on lab1," in report
     assert files_of_gpl(lab2) == []
     assert ok(laptop, "run", "--", "hostname") == "laptop"
     ok(lab1, "get", "L1")

@@ -30,7 +30,7 @@ time_limit = "10m"
 ''')
     done = run("run", "--json", "job.toml", input=b"from stdin\n", env={"B": "2", "C": "3"})
     report = json.loads(done.stdout)
-    assert lines(done.stderr) == ["gpl: job.toml: env copies your variable B", "ignored", "from stdin", "1 2"]
+    assert lines(done.stderr) == ["gpl: job.toml: env copies your variable B", "ignored", "from stdin", "1 2 3"]
     assert report["name"] == "a name" and report["exit_status"] == 0
     assert (run.work / "result").read_text() == "r\n"
 

@@ -6,8 +6,6 @@ import released_state
 from capabilities import needs
 from conftest import Peer
 
-pytestmark = pytest.mark.keeps_files
-
 
 @pytest.mark.parametrize("kill_at", [
     None, *(pytest.param(call, marks=needs("ptrace")) for call in ("write:when=1", "write:when=2", "syncfs"))])

@@ -16,8 +16,6 @@ from members import ok
 from processes import alive
 from test_assign_ahead import Slot
 
-pytestmark = pytest.mark.keeps_files
-
 
 class OtherBuild(threading.Thread):
     """Takes a keeper's socket, and relays it with another version in the keeper's hello."""

@@ -10,7 +10,7 @@ from cluster import Cluster
 from conftest import eventually, worker_cpus
 from processes import alive
 
-pytestmark = [pytest.mark.keeps_files, needs("ptrace_attach")]
+pytestmark = needs("ptrace_attach")
 
 
 @pytest.fixture

@@ -6,7 +6,6 @@ import pytest
 from kind_matrix import OPTIONS, TRAITS, flags, keywords, refusals, write_inputs
 from test_habits import said
 
-pytestmark = pytest.mark.keeps_files
 
 # The arguments before and after the options.
 COMMANDS = {"command": ("run --dry-run", "-- true"), "script": ("run --dry-run", "job.sbatch"),
@@ -56,9 +55,9 @@ def test_a_dry_run_names_the_skipped_defaults(peer, run):
     assert said(run, "status", "-q", "--all") == "1\n"
 
 
-def test_data_from_a_local_run_is_refused_with_an_alternative(run):
-    done = run("run", "--data", "L1:model.pt", "--", "true")
-    assert done.returncode == 125 and b"with 'gpl get' first" in done.stderr
+def test_data_can_come_from_a_plain_run(run):
+    run("run", "--", "sh", "-c", "echo m > model.pt", check=True)
+    assert run("run", "--data", "L1:model.pt", "--", "cat", "model.pt").stdout == b"m\n"
 
 
 @pytest.mark.parametrize("words, advice", [("map --array 0-1 os:getpid", "use 'gpl run' for an array"),

@@ -18,7 +18,6 @@ def test_a_grid_file_is_refused(run, head, row, count, message):
     assert done.returncode == 2 and message in done.stderr
 
 
-@pytest.mark.keeps_files
 @pytest.mark.parametrize("head, row, end", [('a\n"x\ny"\n', "1\n", "42\n"), ("[", '{"a":1},', '{"a":42}]')],
                          ids=["csv", "json"])
 def test_metrics_keep_only_the_needed_records(run, head, row, end):

@@ -11,7 +11,7 @@ from sessions import Session
 from system_worker import private_system
 from test_functions import script, with_package
 
-pytestmark = [needs("uts_namespace"), pytest.mark.keeps_files]
+pytestmark = needs("uts_namespace")
 
 DO = """
     @gpulayer.function
@@ -88,12 +88,12 @@ def test_the_last_machine_keeps_what_nobody_has_fetched(cluster):
     finish(node, "echo $GPL_TASK_ID > same", "--array", "0-1")
     grid = finish(node, "echo {lr} > loss", "--grid", "lr=1,2")
     message = leave(node)
-    assert "job 2 as L1" in message and f"job {grid} as L4" in message and "job 1 " not in message
+    assert "job 2 as L2" in message and f"job {grid} as L5" in message and "job 1 " not in message
     assert downloaded(node, "train") == {"d/model": "m", "link": "m", "other": "u"}
-    assert downloaded(node, "L2") == {"part0": "0", "part1": "1"}
-    assert downloaded(node, "L3") == {"4.0/same": "0", "4.1/same": "1"}
+    assert downloaded(node, "3") == {"part0": "0", "part1": "1"}
+    assert downloaded(node, "L4") == {"4.0/same": "0", "4.1/same": "1"}
     assert downloaded(node, "last") == {"0_lr=1/loss": "1", "1_lr=2/loss": "2"}
-    assert "d/model" in ok(node, "ls", "L1")
+    assert "d/model" in ok(node, "ls", "L2")
 
 
 def test_the_key_is_gone_when_the_last_machine_has_left(cluster):
@@ -103,16 +103,6 @@ def test_the_key_is_gone_when_the_last_machine_has_left(cluster):
     ok(node, "leave")
     assert not key.exists()
     node.process.wait(30)
-
-
-def test_the_old_number_of_a_job_leads_to_its_local_run(cluster):
-    [node] = cluster.nodes
-    for command in ("true", "echo a > a", "echo b > b"):
-        finish(node, command)
-    leave(node)
-    assert b"job 2 are in local run L1" in node("get", "2").stderr
-    assert "job 3 are in local run L2" in refused(node, "get", "3", code=1)
-    assert b"has no tasks" in cluster.nodes[0]("ls", "L1.1").stderr
 
 
 def test_a_leader_without_a_successor_reports_that_it_has_not_left(cluster):
@@ -137,11 +127,12 @@ def test_files_that_fit_nowhere_else_are_kept(cluster):
     message = leave(worker)
     assert "job 1 as L1" in message and "last copy" not in message
     refused(worker, "forget", "last", code=1)
-    assert downloaded(worker, "last") == {"model": "m"}
+    assert downloaded(worker, "L1") == {"model": "m"}
     worker.place.write_config(f'mdns = false\npeers = ["{home.address()}"]\n')
-    assert downloaded(worker, "last") == {"model": "m"}
+    assert downloaded(worker, "--local", "last") == {"model": "m"}
     finish(worker, "echo n > newer")
-    assert downloaded(worker, "last") == {"newer": "n"}
+    assert downloaded(worker, "last", "L1") == {"2/newer": "n", "L1/model": "m"}
+    assert "no job L1" in refused(worker, "cancel", "L1", "2", code=1)
 
 
 def test_second_copies_and_checkpoints_are_kept_without_disk_space(small_cluster):
@@ -157,7 +148,7 @@ def test_second_copies_and_checkpoints_are_kept_without_disk_space(small_cluster
     assert downloaded(home, "L1")["model"].endswith("\n500000")
     assert len(expected) == 4 and downloaded(home, "L2") == expected
     assert downloaded(home, "L2", "ck/small") == {"ck/small": "s"}
-    assert "ck/large" in ok(home, "ls", "last")
+    assert "ck/large" in ok(home, "ls", "--local", "last")
 
 
 def test_the_files_of_a_job_that_filled_the_disk_are_kept(small_cluster):
@@ -172,12 +163,12 @@ def test_unread_spawned_values_are_kept(cluster):
     script(with_package(node.place), DO, """
         assert do.remote("1") == 1 and do.spawn("2").result() == 2
         for text in ("3", "b'x' * 3_000_000", "1 / 0"): do.spawn(text).wait()""")
-    assert "job 3 as L1" in leave(node)
+    assert "job 3 as L3" in leave(node)
     script(node.place, "", """
         def read(run): return gpulayer.job(run).result(trust=True)
-        assert read("L1") == 3 and read("L2") == b"x" * 3_000_000
-        assert isinstance(error_of(read, "L3"), ZeroDivisionError)
-        assert "not a spawned call" in str(error_of(read, "L4"))""")
+        assert read("L3") == 3 and read("L4") == b"x" * 3_000_000
+        assert isinstance(error_of(read, "L5"), ZeroDivisionError)
+        assert "trust=True" in str(error_of(gpulayer.job("L3").result))""")
 
 
 def test_the_edits_of_a_session_are_kept(cluster):
@@ -193,11 +184,11 @@ def test_an_interrupted_leave_loses_nothing_and_can_be_repeated(cluster):
     (home.state() / "copies").write_text("")
     job = finish(home, "echo m > model", "--on", "lab2")
     client = worker.place.start("leave")
-    # Without its leader, the worker cannot get beyond creating the local run.
+    # Without its leader, the worker cannot get beyond keeping the job.
     eventually(lambda: "cannot keep a second copy" in home.log.read_text(), 30)
     eventually(lambda: home("status").returncode == 0)
     home.pause()
-    eventually(lambda: (worker.state() / "jobs/1/collected").exists(), 45)
+    eventually(lambda: (worker.state() / "jobs/1/import").exists(), 45)
     client.kill()
     client.communicate()
     worker.kill()
@@ -230,7 +221,7 @@ def test_only_administrators_can_read_what_the_system_worker_keeps(gpl, tmp_path
         system.start_worker()
         system.output("mkdir p; cd p; gpl wait $(gpl submit -- sh -c 'mkdir d; echo private > d/model')", "ana")
         assert "'sudo -u gpl gpl get L1'" in system.output("gpl leave 2>&1")
-        path = system.output("ls /var/lib/gpl/*/jobs/1/files/d/model").strip()
+        path = system.output("ls /var/lib/gpl/*/jobs/1/attempts/*/files/d/model").strip()
         system.output(f"! gpl get L1 && ! cat {path}", "bob")
         assert system.output("cd $(mktemp -d); gpl get --quiet L1; cat d/model", "gpl") == "private\n"
 

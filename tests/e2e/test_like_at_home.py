@@ -1,5 +1,6 @@
-"""A generated command gives the same output, exit code and files through gpl as at home, once hints are followed.
+"""A generated command gives the same output, exit code and files through gpl as at home.
 
+Only hints about files are followed. Variables, standard input and background work must need none.
 PATH_SEEDS is the number of seeds for each kind of worker.
 """
 import os
@@ -48,17 +49,17 @@ def download(sh, stderr):
 def compare(execute, seed, where, can_mount=True):
     sh = Shell(execute)
     case, parent = Case(seed, sh.top), os.path.dirname(sh.top)
-    print(f"{case.setup}\n\ncd {shlex.quote(case.directory)}\n{case.command}\n")
+    print(f"{case.setup}\n\ncd {shlex.quote(case.directory)}\n{case.caller('COMMAND')}\n{case.command}\n")
     sh.create(f"{case.setup}\ncp -a {parent} {parent}.original", case.directory)
     before = files(sh)
-    home = sh.run(f"sh -ec {shlex.quote(case.command)}", check=False)
+    home = sh.run(case.caller(f"sh -ec {shlex.quote(case.command)}"), check=False)
     assert home.returncode in (0, 3), home.stdout
     # A download never deletes a file.
     expected = {**before, **files(sh), "exit code": home.returncode, "output": home.stdout}
     flags = []
     while True:
         sh(f"cd; rm -rf {parent}; cp -a {parent}.original {parent}")
-        done = sh.run(job(case.command, " ".join([where, *flags])), check=False)
+        done = sh.run(case.caller(job(case.command, " ".join([where, *flags]))), check=False)
         print(f"$ gpl run {where} {' '.join(flags)}\n{done.stderr}")
         hints = hinted_flags(done.stderr)
         assert not set(hints) & set(flags), "a hint repeats a flag"

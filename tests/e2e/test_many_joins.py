@@ -3,7 +3,6 @@ import json
 import random
 import shutil
 
-import pytest
 from cluster import Cluster, Node
 from conftest import eventually
 
@@ -19,7 +18,6 @@ def all_see_each_other(nodes):
     return all(node.serves() and sees_all(node) for node in nodes)
 
 
-@pytest.mark.keeps_files
 def test_workers_that_join_and_are_killed_together_all_return(run):
     with Cluster(run.gpl, run.base, 1) as cluster:
         [first] = cluster.nodes

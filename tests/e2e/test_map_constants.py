@@ -1,9 +1,8 @@
 """map(..., kwargs={...}) of functions and of actors' methods."""
-import pytest
 from namespaces import needs_namespaces
 from test_functions import pair, script  # noqa: F401
 
-pytestmark = [needs_namespaces, pytest.mark.keeps_files]
+pytestmark = needs_namespaces
 
 
 def test_constants_reach_every_call_and_cross_the_network_once(pair):  # noqa: F811

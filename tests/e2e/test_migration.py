@@ -10,8 +10,6 @@ from format_1 import (EXIT_NO_SERVICE, OldLog, changing_calls, contents, has_mig
                       migrate_with_fault)
 from released_state import check_jobs, check_local_history, jobs, start_worker, succeed, unpack
 
-pytestmark = pytest.mark.keeps_files
-
 
 def unpack_again(place, name="78f5371"):
     shutil.rmtree(place.state / "gpl", ignore_errors=True)
@@ -80,14 +78,12 @@ def test_kill_during_the_migration_loses_nothing(run):
 @needs("ptrace")
 def test_a_full_disk_is_reported_and_loses_nothing(run):
     state = unpack(run, "78f5371")
-    succeed(run, "history")
     old = contents(state)
     calls = [call for call in changing_calls(run) if call[0] in ("write", "syncfs") or call[0].startswith("rename")]
     migrated = contents(state)
     endings = set()
     for call in spread(calls, 8):
         unpack_again(run)
-        succeed(run, "history")
         done = migrate_with_fault(run, call, "error=ENOSPC")
         assert done.returncode == EXIT_NO_SERVICE and b"No space left on device" in done.stderr, (call, done.stderr)
         ending = done.stderr.decode().rsplit(". ", 1)[1].strip()

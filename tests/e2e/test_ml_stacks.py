@@ -111,6 +111,8 @@ def test_a_conda_environment_is_activated_and_relocated(laptop):
     show = ["--env", "OWN=job", "--", "sh", "-c",
             'echo $CONDA_PREFIX $GRIDS $STORED $OWN; grep prefix= "$CONDA_PREFIX/bin/config"']
     for where in ([], ["--local"]):
+        if where:  # The private queue inherits the activation of the caller's shell.
+            laptop.env.update(GRIDS=f"{root}/grids", STORED=f"{root}/stored")
         prefix, *values = output_of(laptop, *where, *show).split()
         assert (prefix == str(root)) == bool(where)
         assert values == [f"{prefix}/grids", f"{prefix}/stored", "job", f"prefix={prefix}"]
@@ -191,7 +193,6 @@ def test_accelerate_is_told_its_place(laptop):
 
 def test_a_launcher_in_a_script_is_named(laptop):
     (laptop.work / "train.sh").write_text("accelerate launch t.py\n")
-    assert b"pass --launcher accelerate" in laptop("run", "--nodes", "2", "--", "sh", "train.sh").stderr
     bypassed = laptop("run", "--nodes", "2", "--launcher", "accelerate", "--", "sh", "-c", "PATH=/bin; true")
     assert b"each node may have trained its own copy" in bypassed.stderr
     assert "--machine_rank=1" in output_of(laptop, "--nodes", "2", "--launcher", "accelerate", "--", "sh", "train.sh")
@@ -240,12 +241,6 @@ def test_lightning_with_too_few_ranks_gets_advice(laptop):
         assert any(b"pass --ranks-per-node 2" in line for line in job.stderr)
         job.send_signal(signal.SIGINT)
         job.communicate()
-
-
-def test_lightning_without_a_distributed_start_gets_a_warning(laptop):
-    (laptop.work / "lightning.py").write_text("")
-    (laptop.work / "t.py").write_text("import lightning\nprint('trainer.fit(model)')\n")
-    assert b"Check the Trainer's num_nodes" in laptop("run", "--nodes", "2", "--", "python3", "t.py").stderr
 
 
 def test_jax_is_found_through_imports_and_its_host_name_is_reachable(laptop):

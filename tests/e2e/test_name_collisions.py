@@ -6,7 +6,7 @@ import subprocess
 import pytest
 from conftest import as_root, eventually
 
-pytestmark = [as_root, pytest.mark.keeps_files]
+pytestmark = as_root
 
 
 @pytest.fixture

@@ -58,8 +58,9 @@ def test_a_notification_moves_to_another_machine_if_its_own_is_draining(gpl):
         assert ok(laptop, "logs", "-f", f"notify-{job}") == "lab2"
 
 
-def test_without_a_cluster_the_option_is_refused_and_the_default_is_ignored(run):
-    run.write_config('notify = "false"\n')
-    assert run("run", "--", "true").returncode == 0
-    done = run("run", "--local", "--notify", "true", "--", "true")
-    assert done.returncode == 2 and b"--notify needs a cluster" in done.stderr
+def test_a_plain_run_ignores_the_default_and_the_option_needs_no_cluster(run):
+    inbox = run.base / "inbox"
+    run.write_config(f'notify = "cat >> {inbox}"\n')
+    ok(run, "run", "--", "true")
+    ok(run, "run", "--notify", f"cat >> {inbox}", "--", "true")
+    assert received(inbox)["job"] == 2

@@ -30,36 +30,41 @@ def test_srun_warns_if_only_a_library_loads_jax(run):
     assert (done.stdout + done.stderr).count("'import jax'") == 1
 
 
-@pytest.mark.parametrize("directives, flags, body, is_reported", [
-    ([], [], "true", True),
-    ([], [], "echo $SEED", False),
-    ([], ["--env", "SEED"], "true", False),
-    (["--export=NONE"], [], "true", False),
-])
-def test_variables_that_a_batch_script_does_not_get_are_named(run, directives, flags, body, is_reported):
-    done = succeed(run, "run", *flags, script(run, directives, body), env={"SEED": "7"}, text=True)
-    assert ("SEED" in done.stderr and "--export=ALL" in done.stderr) == is_reported
-
-
 @pytest.fixture(scope="module")
 def lab(gpl):
     with batch_hosts(gpl) as first:
         (first.work / "load.py").write_text(LOADER)
+        (first.work / "torchrun").write_text(LOADER)
         (first.work / "connected.py").write_text("import jax")
         yield first
 
 
 @pytest.mark.parametrize("flags, command, advice", [
-    ("", "TORCHELASTIC_RUN_ID=none WORLD_SIZE=1 sleep 1", "--launcher torchrun"),
+    ("", "TORCHELASTIC_RUN_ID=none WORLD_SIZE=1 sleep 1", "--nnodes"),
     ("", "TORCHELASTIC_RUN_ID=none sleep 1", None),
     ("--launcher plain", "TORCHELASTIC_RUN_ID=none WORLD_SIZE=1 sleep 1", None),
+    ("", "python3 torchrun --standalone", "--standalone"),
+    ("", "ACCELERATE_USE_CPU=False sleep 1", "--launcher accelerate"),
     ("", "PMI_SIZE=2 MPI_LOCALNRANKS=2 sleep 1", "--launcher mpich"),
     ("", "python3 load.py libmpi", "with mpirun"),
     ("", "python3 load.py jaxlib/core", "--framework jax"),
     ("", "python3 load.py jaxlib/core connected.py", None),
     ("", "echo '`Trainer.fit` stopped: `max_epochs=1` reached.'", "num_nodes"),
 ])
-def test_nodes_that_form_separate_worlds_are_reported(lab, flags, command, advice):
-    done = succeed(lab, "run", "--nodes", "2", *flags.split(), "--", "sh", "-c", command, text=True)
+def test_nodes_that_form_separate_worlds_fail(lab, flags, command, advice):
+    done = lab("run", "--nodes", "2", *flags.split(), "--", "sh", "-c", command, text=True)
+    assert done.returncode == (125 if advice else 0), done.stderr
     found = [line for line in done.stderr.splitlines() if "its own" in line]
     assert len(found) == bool(advice) and all(advice in line for line in found), done.stderr
+
+
+def test_torchrun_in_a_script_gets_its_settings(lab):
+    show = ["--", "sh", "-c", "echo $PET_NODE_RANK/$PET_NNODES/$PET_NPROC_PER_NODE/${PET_MASTER_PORT:+port}"]
+    assert sorted(succeed(lab, "run", "--nodes", "2", *show).stdout.split()[1::2]) == [b"0/2/1/port", b"1/2/1/port"]
+    assert succeed(lab, "run", "--nodes", "2", "--launcher", "plain", *show).stdout.split()[1::2] == [b"///"] * 2
+
+
+def test_intels_mpirun_gets_hosts_and_ranks_per_host(lab):
+    (lab.work / "mpirun").write_text('#!/bin/sh\necho $I_MPI_PERHOST $(wc -l < "$I_MPI_HYDRA_HOST_FILE")\n')
+    (lab.work / "mpirun").chmod(0o755)
+    assert succeed(lab, "run", "--nodes", "2", "--ranks-per-node", "3", "--", "./mpirun").stdout == b"[node0] 3 2\n"

@@ -8,17 +8,18 @@ from gates import Gate
 from members import ok
 from released_state import unpack
 
-pytestmark = [pytest.mark.keeps_files, needs("ptrace")]
+pytestmark = needs("ptrace")
 OLD_KERNEL = ["setarch", "--uname-2.6"]
 
 
-def failing(run, path):
-    return ["strace", "-f", "-o", run.base / "trace", "-P", path, "-e", "trace=fsync", "-e", "inject=fsync:error=EIO"]
+def failing(run, path=None):
+    only = ["-P", path] if path else []
+    return ["strace", "-f", "-o", run.base / "trace", *only, "-e", "trace=fsync", "-e", "inject=fsync:error=EIO"]
 
 
 def test_a_download_of_many_files_fails(run):
     ok(run, "run", "--", "sh", "-c", "echo 1 | tee $(seq 100)")
-    done = run.command(*OLD_KERNEL, *failing(run, run.work / "99"), run.gpl, "get", "last")
+    done = run.command(*OLD_KERNEL, *failing(run), run.gpl, "get", "last")
     assert done.returncode == 1 and b"Input/output error" in done.stderr
 
 

@@ -5,7 +5,6 @@ import pytest
 from conftest import make_git
 from pythons import Venv
 
-pytestmark = pytest.mark.keeps_files
 
 BUILD_VENV = "mkdir -p .venv/bin; echo job | tee .venv/pyvenv.cfg .venv/bin/python > model"
 WRITE_MODEL = ("--", "sh", "-c", "mkdir -p runs; echo w > runs/model")

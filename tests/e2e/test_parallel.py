@@ -2,7 +2,7 @@
 import os
 
 from conftest import lines
-from processes import alive, zombies
+from processes import besides_queue, zombies
 
 RUNS = 200
 
@@ -22,10 +22,10 @@ def test_200_runs_at_once_get_each_its_own_code_output_and_number(run):
     assert sorted(int(number) for number in numbers) == list(range(1, RUNS + 1))
     said = {(run.base / "err" / str(i)).read_text() for i in range(1, RUNS + 1)}
     assert said == {""}
-    assert alive() == []
+    assert besides_queue() == []
     # Every guard and process of a job was waited for; none was left to whoever inherits orphans.
     assert [process for process in zombies() if process.pid not in before] == []
-    assert run.jobs() == [] and list(run.tmp.iterdir()) == []
+    assert list(run.tmp.iterdir()) == []
 
 
 def test_parallel_runs_bring_their_results_into_one_folder(run):

@@ -6,8 +6,6 @@ import shlex
 import pytest
 from conftest import make_git
 
-pytestmark = pytest.mark.keeps_files
-
 
 @pytest.fixture
 def top(run):

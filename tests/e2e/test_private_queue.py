@@ -11,12 +11,13 @@ import subprocess
 import time
 
 import pytest
-from conftest import IS_PORTABLE, TIME_SCALE, eventually
+from capabilities import missing, needs
+from conftest import IS_PORTABLE, TIME_SCALE, eventually, worker_cpus
 from empty_servers import provide
 from fake_gpus import FakeGpus
 from machines import machines
+from processes import alive
 
-pytestmark = pytest.mark.keeps_files
 STARTED = "gpl: started a private queue on this machine. It exits when idle, and keeps its jobs\n"
 PRIVATE = ("--peers", "private://")
 # A new peer must outlast the time that its first client needs to connect.
@@ -53,9 +54,8 @@ def without_slurm(run):
 
 
 def test_an_array_starts_a_queue_without_a_port_or_a_key(run):
-    assert run("status").returncode == 1
     done = run("run", "--array", "0-1", "--", "printenv", "GPL_TASK_ID")
-    assert (done.returncode, done.stderr.decode().count(STARTED)) == (0, 1)
+    assert (done.returncode, done.stderr.decode().count(STARTED)) == (0, 0)
     assert sorted(re.findall(r"\d$", done.stdout.decode(), re.MULTILINE)) == ["0", "1"]
     assert f"pid={peer_of(run)}," not in subprocess.check_output(["ss", "-Hlntup"], text=True)
     assert IS_PORTABLE or pathlib.Path(f"/proc/{peer_of(run)}/comm").read_text() == "gpl-queue\n"
@@ -64,15 +64,97 @@ def test_an_array_starts_a_queue_without_a_port_or_a_key(run):
     assert run("submit", "--", "true").stderr == b""
 
 
-def test_other_work_stays_local_and_defaults_start_nothing(run):
-    (run.work / ".gpl.toml").write_text("retries = 2\n")
-    ok(run, "run", "--", "true")
-    assert run("run", "--local", "--array", "0-1", "--", "true").returncode == 2
-    assert run("logs", "1").returncode == 1
-    assert peer_of(run) is None
-    ok(run, "submit", "--", "true")
-    assert ok(run, "run", "--env", "X=1", "--", "sh", "-c", "echo ${GPL_PEERS-local}") == "local"
+def test_a_plain_run_is_a_silent_job_with_a_log_and_a_rerun(run):
+    done = run("run", "--", "sh", "-c", "echo hello; exit 3")
+    assert (done.returncode, done.stdout, done.stderr) == (3, b"hello\n", b"")
+    assert ok(run, "logs", "last") == ok(run, "logs", "L1") == "hello"
+    assert "exit 3" in ok(run, "status", "last")
+    assert run("wait", ok(run, "rerun", "last")).returncode == 3
     assert "not in a cluster" in run("invite", "bob").stderr.decode()
+    assert not list(run.state.glob("gpl/*/guard.*"))
+
+
+def test_a_plain_run_inherits_from_its_own_shell_and_not_from_the_first(run):
+    ok(run, "run", "--", "true")
+    (run.work / "large").write_bytes(os.urandom(9 << 20))  # Any other job would get an overlay.
+    show = "sh -c 'ulimit -n; ulimit -t; nice; id -G; readlink /proc/self/ns/user'"
+    groups = "" if missing("other_users") else "setpriv --groups 4242"
+    done = run.bash(f"ulimit -n 333 -t 999; {groups} nice -n 7 {show}; echo; {groups} nice -n 7 gpl run -- {show}", text=True)
+    direct, job = done.stdout.split("\n\n")
+    assert job.strip() == direct and direct.startswith("333\n999\n"), done.stderr
+    assert not list(run.state.glob("gpl/*/scratch/*")), "the queue itself has run it"
+
+
+def test_plain_runs_wait_for_no_cpu(run):
+    count = worker_cpus() + 2
+    script = f"touch {run.base}/up.$$; until [ $(ls {run.base}/up.* | wc -l) = {count} ]; do sleep 0.05; done"
+    clients = [run.start("run", "--", "sh", "-c", script) for _ in range(count)]
+    assert [client.communicate(timeout=60) for client in clients] == [(b"", b"")] * count
+
+
+def test_the_queue_keeps_no_pipe_of_its_first_caller(run):
+    assert run.bash("gpl run -- echo done 3>&1 4>&2 | cat").stdout == b"done\n"
+    assert peer_of(run)
+
+
+def test_a_plain_run_survives_its_peer_and_not_its_client(run):
+    client = run.start("run", "--", "sh", "-c", "echo $$; exec sleep 300")
+    job, first = int(client.stdout.readline()), peer_of(run)
+    os.kill(first, signal.SIGKILL)
+    eventually(lambda: peer_of(run) not in (None, first))
+    os.kill(job, 0)
+    client.kill()
+    client.communicate()
+    assert run("wait", "last").returncode != 0
+    with pytest.raises(ProcessLookupError):
+        os.kill(job, 0)
+
+
+@pytest.mark.parametrize("case", ["login node", "allocation"])
+def test_where_no_daemon_may_stay_a_run_leaves_a_job_and_no_process(run, case):
+    if case == "login node":
+        provide(run.bin, sbatch="echo slurm 23.11.4")
+    else:
+        run.env["SLURM_JOB_ID"] = "7"
+    (run.work / "input").write_text("source\n")
+    assert ok(run, "run", "--", "sh", "-c", "cat input; echo weights > model") == "source"
+    assert len(ok(run, "run", "--array", "0-1", "--", "echo", "task").splitlines()) == 2
+    eventually(lambda: not alive())
+    assert (ok(run, "logs", "1"), ok(run, "logs", "2.1")) == ("source", "task")
+    ok(run, "get", "1")
+    assert (run.work / "model").read_text() == "weights\n"
+    eventually(lambda: not alive())
+
+
+def test_a_child_peer_ends_its_tasks_when_its_client_is_killed(run):
+    client = run.start("run", "--array", "0-9", "--", "sh", "-c", "echo up; exec sleep 300", env={"SLURM_JOB_ID": "7"})
+    client.stdout.readline()
+    client.kill()
+    client.communicate()
+    eventually(lambda: not alive())
+    assert run("wait", "last").returncode != 0
+
+
+@needs("mount_namespace", "tmpfs")
+@pytest.mark.skipif(IS_PORTABLE, reason="it knows no namespaces")
+def test_a_run_in_a_container_sees_the_containers_files(run):
+    ok(run, "run", "--", "true")
+    inside = f"mount -t tmpfs none {run.tmp}; echo inside > {run.tmp}/f; gpl run -- sh -c 'cat {run.tmp}/f; touch $TMPDIR/x'"
+    assert run.command("unshare", "--mount", "sh", "-ec", inside).returncode == 0
+    assert ok(run, "logs", "last") == "inside"
+
+
+def test_a_plain_run_ignores_the_limits_on_lending(run):
+    run.write_config("cpus = 0\n")
+    assert ok(run, "run", "--cpus", "1", "--", "echo", "ran") == "ran"
+    assert run("run", "--array", "0-1", "--", "true").returncode == 125
+
+
+def test_local_addresses_the_queue_beside_a_cluster(peer):
+    run = peer.place
+    ok(run, "run", "--", "echo", "in the cluster")
+    report = json.loads(ok(run, "run", "--local", "--json", "--", "echo", "private"))
+    assert (ok(run, "logs", f"L{report['job']}"), ok(run, "logs", "last")) == ("private", "in the cluster")
 
 
 def test_twenty_first_submissions_start_one_peer(run):
@@ -116,47 +198,13 @@ def test_waiting_jobs_continue_after_a_crash_without_a_client(run):
     eventually(done.exists)
 
 
-def test_a_number_or_a_name_that_cannot_be_recorded_is_an_error(run):
-    ok(run, "wait", ok(run, "submit", "--name", "train", "--", "true"))
-    [jobs] = run.state.glob("gpl/*/jobs")
-    (jobs / "named").touch()
-    done = run("run", "--name", "train", "--", "echo", "ran")
-    assert done.returncode != 0 and done.stdout == b"" and b"named" in done.stderr
-    (jobs / "last").unlink()
-    (jobs / "last").mkdir()
+def test_a_number_that_cannot_be_recorded_is_an_error(run):
+    ok(run, "run", "--", "true")
+    [counter] = run.state.glob("gpl/*/jobs/last")
+    counter.unlink()
+    counter.mkdir()
     done = run("submit", "--", "true")
     assert done.returncode != 0 and b"jobs/last" in done.stderr
-
-
-def test_a_rejected_submission_is_no_local_run(run):
-    first = ok(run, "submit", "--", "true")
-    assert run("submit", "--service", "typo", "--", "true").returncode != 0
-    [counter] = run.state.glob("gpl/*/jobs/last")
-    assert int(counter.read_text()) > int(first), "the rejection has used a number"
-    ok(run, "submit", "--", "true")
-    ok(run, "submit", "--after", "last", "--", "true")
-
-
-def test_a_long_name_is_recorded(run):
-    name = "n" * 200
-    ok(run, "submit", "--name", name, "--", "true")
-    ok(run, "run", "--name", name, "--", "true")
-    assert "means local run L2" in run("submit", "--after", name, "--", "true").stderr.decode()
-
-
-@pytest.mark.parametrize("text", ["", "2x"])
-def test_a_damaged_record_of_a_name_is_an_error_until_a_run_replaces_it(run, text):
-    first = ok(run, "submit", "--name", "train", "--", "true")
-    ok(run, "run", "--name", "train", "--", "true")
-    records = list(run.state.glob("gpl/*/jobs/named/*"))  # of "train" and "last"
-    for record in records:
-        record.write_text(text)
-    done = run("submit", "--after", "train", "--", "true", text=True)
-    assert done.returncode != 0 and done.stdout == ""
-    assert any(f"{record} is damaged" in done.stderr for record in records) and "Give the job's number" in done.stderr
-    ok(run, "submit", "--after", first, "--", "true")
-    ok(run, "run", "--name", "train", "--", "true")
-    assert "means local run" in run("submit", "--after", "train", "--", "true", text=True).stderr
 
 
 def test_a_forgotten_checkpoint_is_gone(run):
@@ -181,50 +229,19 @@ def test_each_job_has_the_path_and_cards_of_its_own_shell(run):
     assert ok(run, "run", *show, env=shells[1]) == "tool0 0 unset"
     again = ok(run, "rerun", "2", env=shells[0])
     ok(run, "wait", again)
-    assert ok(run, "logs", again) == "tool1 1 unset"
+    assert ok(run, "logs", again) == "tool0 1 unset", "a rerun has the original variables, and this shell's cards"
     assert run("submit", "--gpus", "2", "--", "true", env=shells[0]).returncode == 125
     ok(run, "run", "--retries", "1", "--gpus", "2", "--", "true")
 
 
-def test_numbers_names_and_last_find_both_local_runs_and_jobs(run):
-    def make(text, *options):
-        report = ok(run, "run", "--json", "--name", "train", *options, "--", "sh", "-c", f"echo {text} > x")
-        return json.loads(report)["job"]
-
-    def fetched(word):
-        ok(run, "get", "--force", str(word))
-        text = (run.work / "x").read_text().strip()
-        (run.work / "x").unlink()
-        return text
-
-    numbers = [make("a"), make("b", "--retries", "1"), make("c"), make("d", "--retries", "1")]
-    assert numbers == [1, 2, 3, 4]
-    assert [fetched(word) for word in (1, 2, 3, "last", "train")] == list("abcdd")
-    assert make("e") == 5
-    assert "the later local run L5 is not in the queue" in run("logs", "last").stderr.decode()
-    assert b"means local run L5" in run("rerun", "last").stderr
-    assert fetched("last") == "e"
-    make("f")
-    for word in ("last", "train"):
-        assert "means local run L6" in run("submit", "--data", f"{word}:x", "--", "true").stderr.decode()
-    assert fetched("train") == "f"
-    ok(run, "wait", ok(run, "submit", "--name", "prepare", "--", "true"))
-    run("run", "--name", "prepare", "--", "false")
-    assert run("submit", "--after", "prepare", "--", "true").returncode == 2
-    assert run("get", "99").returncode != 0
+def test_last_and_a_name_mean_the_newest_job(run):
+    ok(run, "wait", ok(run, "submit", "--name", "train", "--", "touch", "model"))
+    run("run", "--name", "train", "--", "sh", "-c", "exit 3")
+    assert [run("wait", word).returncode for word in ("last", "train")] == [3, 3]
+    assert run("get", "last").returncode != 0 and not (run.work / "model").exists()
 
 
-def test_python_uses_the_queue_only_for_what_needs_it(run):
-    (run.work / "main.py").write_text(
-        "import os, gpulayer\n"
-        "def where(): return os.environ.get('GPL_PEERS', 'local')\n"
-        "plain, retried = gpulayer.function(where), gpulayer.function(retries=1)(where)\n"
-        "if __name__ == '__main__': print(plain.remote(), plain.spawn().result(), retried.remote(), plain.remote())\n")
-    done = run.command("python3", "main.py", env={"PYTHONPATH": ok(run, "python", "--path")})
-    assert done.stdout == b"local private:// private:// local\n", done.stderr.decode()
-
-
-@pytest.mark.parametrize("case", ["login node", "allocation", "key", "peers", "ssh", "job"])
+@pytest.mark.parametrize("case", ["login node", "allocation", "key", "peers", "ssh"])
 def test_no_queue_starts_where_work_belongs_elsewhere(run, case):
     words, variables = ["submit", "--", "true"], {}
     if case == "login node":
@@ -238,11 +255,9 @@ def test_no_queue_starts_where_work_belongs_elsewhere(run, case):
         ok(run, "key", "set", input=key)
     elif case == "peers":
         run.write_config('peers = ["127.0.0.1:9"]\n')
-    elif case == "ssh":
+    else:
         provide(run.bin, ssh="exit 255")
         run.write_config('peers = ["ssh://lab1"]\n')
-    else:
-        words = ["run", "--", "gpl", *words]
     assert run(*words, env=variables).returncode == 125
     assert not list(run.state.glob("gpl/*/peer/private"))
 
@@ -252,7 +267,6 @@ def test_a_queue_neither_outranks_a_configured_cluster_nor_is_left_in_its_place(
     ok(run, "wait", job)
     run.write_config('peers = ["127.0.0.1:9"]\n')
     assert [run(*words).returncode for words in (("submit", "--", "true"), ("leave",))] == [125, 125]
-    assert run("run", "--after", job, "--", "true").returncode == 2
     assert ok(run, "logs", *PRIVATE, job) == "kept"
     assert b"deleted the private queue" in run("leave", env={"GPL_PEERS": "private://"}).stderr
 
@@ -304,14 +318,3 @@ def test_joining_a_cluster_keeps_the_queue(gpl):
         ok(lab2, "get", *PRIVATE, "1")
         assert (lab2.work / "model").read_text() == "weights\n"
         ok(lab2, "wait", *PRIVATE, ok(lab2, "rerun", *PRIVATE, "1"))
-
-
-@pytest.mark.keeps_files
-@pytest.mark.parametrize("has_queue", [False, True])
-def test_last_warns_if_it_passes_over_a_run_without_files(run, has_queue):
-    if has_queue:
-        ok(run, "wait", ok(run, "submit", "--", "true"))
-    ok(run, "run", "--", "touch", "model")
-    assert run("ls", "last").stderr == b""
-    run("run", "--", "false")
-    assert f"the later run L{2 + has_queue} kept no files" in run("get", "last", text=True).stderr

@@ -137,41 +137,39 @@ def test_a_conda_environment_behind_a_virtual_one_is_sent_for_its_programs(lapto
     laptop.env["VIRTUAL_ENV"] = str(laptop.work / ".venv")
     laptop.env["PATH"] = f"{laptop.work}/.venv/bin:{root}/bin:{laptop.env['PATH']}"
     script = ["--", "sh", "-c", "python -c 'import thing' && uname"]
-    done = succeeds(laptop, "run", *script)
-    assert done.stdout == "Linux\n" and "environment both is not sent" in done.stderr
+    done = laptop("run", *script, text=True)
+    assert done.returncode != 0 and done.stdout == "" and f"your uname is from {root}" in done.stderr
     for words in (["--", "uname"], ["--needs", "uname", *script]):
         done = succeeds(laptop, "run", *words)
         assert done.stdout == "sent active\n" and "not sent" not in done.stderr
     job = succeeds(laptop, "rerun", "last").stdout.strip()
     assert succeeds(laptop, "attach", job).stdout == "sent active\n"
     by_path = laptop("run", "--", f"{root}/bin/python", "-c", "import thing", text=True)
-    assert by_path.returncode == 127 and "which is not sent" in by_path.stderr
+    assert by_path.returncode == 127
     laptop.env["PATH"] = f"{root}/bin:{laptop.env['PATH']}"
-    assert "that of VIRTUAL_ENV" in succeeds(laptop, "run", "-q", "--needs", "uname", "--", "python", "-V").stderr
+    done = laptop("run", "-q", "--needs", "uname", "--", "python", "-V", text=True)
+    assert done.returncode != 0 and "that of VIRTUAL_ENV" in done.stderr
 
 
-def test_a_program_of_a_further_conda_environment_gets_a_warning(laptop):
+def test_a_program_of_an_unsent_environment_fails_only_the_job_that_calls_it(laptop):
     laptop.env["CONDA_PREFIX"] = make_tools(laptop.home / "upper")
-    write_files(laptop.home / "lower", {"bin/true": "#!/bin/sh", "conda-meta/history": ""}, 0o755)
+    write_files(laptop.home / "lower", {"bin/id": "#!/bin/sh", "conda-meta/history": ""}, 0o755)
     laptop.env["PATH"] = f"{laptop.home}/lower/bin:{laptop.env['PATH']}"
+    assert f"your id is from {laptop.home}/lower" in laptop("run", "--", "id", text=True).stderr
+    laptop.env["CONDA_PREFIX_1"] = f"{laptop.home}/lower"
     assert "not sent" not in succeeds(laptop, "run", "--", "uname").stderr
-    for words in (["--", "true"], ["--quiet", "--needs", "true", "--", "uname"]):
-        assert f"your true is from {laptop.home}/lower, which is not sent" in succeeds(laptop, "run", *words).stderr
-
-
-def test_a_stacked_conda_environment_gets_a_warning(laptop):
-    laptop.env["CONDA_PREFIX"] = make_tools(laptop.home / "upper")
-    lower = laptop.env["CONDA_PREFIX_1"] = make_tools(laptop.home / "lower")
-    script = ["run", "--", "sh", "-c", "uname"]
-    assert "not sent" not in succeeds(laptop, *script).stderr
-    laptop.env["PATH"] += f":{lower}/bin"
-    assert "environment lower is not sent" in succeeds(laptop, *script).stderr
+    done = laptop("run", "-q", "--", "sh", "-c", "id; sleep 1; echo continued", text=True)
+    assert done.returncode != 0 and done.stdout == "" and "your id is from" in done.stderr
+    assert "uid=" in succeeds(laptop, "run", "--environment", "none", "--", "id").stdout
 
 
 def test_a_job_runs_without_an_environment_that_no_worker_can_run(laptop):
     laptop.env["CONDA_PREFIX"] = make_tools(laptop.home / "new", "2.99")
     done = succeeds(laptop, "run", "--", "uname")
     assert done.stdout == "Linux\n" and "needs glibc 2.99" in done.stderr
+    laptop.env["PATH"] = f"{laptop.home}/new/bin:{laptop.env['PATH']}"
+    done = laptop("run", "--", "sh", "-c", "uname", text=True)
+    assert done.returncode != 0 and "your uname is from" in done.stderr
 
 
 def test_a_job_runs_without_an_environment_that_needs_permission(laptop):

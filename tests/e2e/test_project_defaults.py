@@ -76,11 +76,11 @@ def test_a_default_can_be_turned_off(run):
     assert "did you mean 'gpus'" in usage_error(run("run", "--no-default", "gpuss", *ECHO))
 
 
-def test_a_local_run_skips_the_defaults_for_the_queue_but_not_an_array(run):
+def test_a_plain_run_takes_the_defaults_for_the_queue(run):
     project(run, 'retries = 2\nretry_on = "3"\ncheckpoint = "saved"\npriority = 1\nreplicas = 2')
-    output(run("run", "--", "true"))
-    project(run, 'retries = 2\narray = "0-3"')
-    assert "--array needs a cluster" in usage_error(run("run", "--", "true"))
+    assert run("run", "--", "sh", "-c", "echo try; exit 3").stdout == b"try\n" * 3
+    project(run, 'array = "0-3"')
+    assert len(output(run("run", "--", "echo", "task")).splitlines()) == 4
 
 
 @pytest.mark.parametrize("line", [
@@ -101,10 +101,10 @@ def test_a_sensitive_default_needs_permission(run, line):
 def test_a_permission_covers_one_value_in_one_directory(run):
     run.env.update(A="mine", B="too")
     project(run, "secret = ['A']")
-    assert output(run("run", "--secret", "A", *ECHO)) == "mine"
+    assert output(run("run", "--secret", "A", *ECHO)) == "mine too"
     output(run("run", "--trust-project"))
     project(run, "name = 'edited'\nsecret = ['A']")
-    assert output(run("run", *ECHO)) == "mine"
+    assert output(run("run", *ECHO)) == "mine too"
     (run.home / ".gpl.toml").write_text("secret = ['A']")
     usage_error(run("run", *ECHO, cwd=run.home))
     project(run, "secret = ['A', 'B']")

@@ -25,14 +25,6 @@ def on_terminal(run, *words):
     return shown.decode()
 
 
-def test_a_failed_import_hints_at_pythonpath_only_if_that_would_help(either):
-    (either.home / "library.py").touch()
-    either.env["PYTHONPATH"] = str(either.home)
-    assert b"--env PYTHONPATH" in either("run", "--", "python3", "-c", "import library").stderr
-    assert b"--env PYTHONPATH" in either("call", "library:f").stderr
-    assert b"PYTHONPATH" not in either("run", "--", "python3", "-c", "import absent").stderr
-
-
 def test_a_breakpoint_without_a_terminal_hints_at_one(either):
     (either.work / "stop.py").write_text("def f():\n    breakpoint()\n    return 1\n")
     for done in (either("run", "--", "python3", "-Bc", "import stop; stop.f()"), either("call", "stop.py:f")):

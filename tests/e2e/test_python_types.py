@@ -8,7 +8,6 @@ from test_docs import flags_in_help, with_option_lists
 from test_functions import script, with_package
 from type_checking import MYPY, check_types
 
-pytestmark = pytest.mark.keeps_files
 
 SITE = ROOT / "src/python"
 ALIASES = {"timeout", "frameworks", "labels", "secrets"}

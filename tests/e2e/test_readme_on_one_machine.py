@@ -5,7 +5,6 @@ import shutil
 import socket
 import subprocess
 
-import pytest
 from conftest import NOBODY, as_nobody, require
 from empty_servers import provide
 from fake_gpus import FakeGpus
@@ -38,7 +37,6 @@ def await_output(process, pattern):
     raise AssertionError("".join(seen))
 
 
-@pytest.mark.keeps_files
 def test_every_command_works(run):
     provide(run.bin, sbatch="exit 1")  # Slurm's packages may be installed.
     FakeGpus(run, 1)

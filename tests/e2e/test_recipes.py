@@ -10,7 +10,6 @@ from empty_servers import provide
 RECIPES = sorted((ROOT / "scripts" / "recipes").iterdir())
 
 
-@pytest.mark.keeps_files
 @pytest.mark.parametrize("recipe", RECIPES, ids=lambda path: path.name)
 def test_recipe(run, recipe):
     provide(run.bin, sbatch="exit 1")  # Slurm's own would search DNS for a site, or prevent a private queue.

@@ -21,7 +21,6 @@ def release(tmp_path_factory):
     return tree
 
 
-@pytest.mark.keeps_files
 @pytest.mark.parametrize("name", LISTING.stdout.split())
 def test_an_example_works_unless_the_changelog_says_why_not(run, release, name):
     provide(run.bin, sbatch="exit 1")  # Slurm's own would search DNS for a site, or prevent a private queue.

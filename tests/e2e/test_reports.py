@@ -1,7 +1,6 @@
 """gpl run --json and --quiet."""
 import json
 
-import pytest
 from conftest import lines
 
 
@@ -9,7 +8,6 @@ def report(done):
     return json.loads(done.stdout)
 
 
-@pytest.mark.keeps_files
 def test_json_puts_one_object_on_stdout_and_the_jobs_stdout_on_stderr(run):
     (run.work / "old").write_text("x")
     done = run("run", "--json", "--name", "n", "--out", "res", "--", "sh", "-c",

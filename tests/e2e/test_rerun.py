@@ -3,13 +3,11 @@ import re
 import socket
 import struct
 
-import pytest
 from cluster import Cluster
 from conftest import make_git
 from test_finding import install
 from test_habits import job, said
 
-pytestmark = pytest.mark.keeps_files
 
 OWN_OPTIONS = {"failed", "missing", "resume", "as-it-was", "everyone", "json", "quiet", "peers", "help",
                "generation", "append"}

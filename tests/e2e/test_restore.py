@@ -73,7 +73,7 @@ def test_the_other_machines_keep_their_results_when_a_cluster_is_restored(gpl):
         assert (lab1.work / "earlier").read_text() == "weights\n"
         assert int(train("new")) > 1_000_000
         # The restored queue does not know these jobs.
-        eventually(lambda: lab2("get", "L2").returncode == 0, what="that the files become local runs")
+        eventually(lambda: lab2("get", "L2").returncode == 0, what="that the files reach the private queue")
         ok(lab2, "get", "L1")
         assert (lab2.work / "later").read_text() == (lab2.work / "copied").read_text() == "weights\n"
         assert "discarded-job-2" in ok(lab2, "history")
@@ -93,7 +93,7 @@ def test_a_job_that_runs_during_a_restore_keeps_its_files(gpl):
         restore(lab1)
         ok(lab1, "peers", "recover")
         together(lab1, lab2.work_on())
-        eventually(lambda: lab2("get", "L1").returncode == 0, what="that the files become a local run")
+        eventually(lambda: lab2("get", "L1").returncode == 0, what="that the files reach the private queue")
         assert (lab2.work / "model").read_text() == "weights\n"
 
 

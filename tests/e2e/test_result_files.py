@@ -4,13 +4,13 @@ import signal
 
 import pytest
 from cluster import Cluster
-from conftest import eventually
-from processes import alive
 
 PYTHON = "/usr/bin/python3"
 
 # The compressor gets the rest of its input only after the 700 ms that every leftover process has.
 SLOW_COMPRESSOR = "seq 5000 > >({ head -c 9000; sleep 1.2; cat; } | gzip > reads.gz)"
+
+SPIN = 'import time; end = time.time() + 1.5; all(time.time() < end for _ in iter(int, 1)); print("done")'
 
 DEEP = """
 import os
@@ -52,6 +52,34 @@ def test_a_killed_daemon_is_named_and_its_log_does_not_keep_the_job_running(anyw
     assert done.returncode == 0
     assert done.stderr.startswith(b"gpl: killed ") and b"'sleep' (pid " in done.stderr and b"'log'" in done.stderr
     assert (anywhere.work / "log").read_text() == ""
+
+
+def test_background_work_is_awaited_unless_the_command_fails_or_is_stopped(anywhere):
+    work = f"{PYTHON} -c '{SPIN}' &"
+    done = anywhere("run", "--", "sh", "-c", work)
+    assert (done.returncode, done.stdout) == (0, b"done\n") and b"Waiting for 'python3' (pid " in done.stderr
+    assert anywhere("run", "--", "sh", "-c", "yes >/dev/null & exit 3").returncode == 3
+    assert anywhere("run", "--time-limit", "1s", "--", "sh", "-c", "yes >/dev/null &").returncode == 125
+
+
+def test_a_batch_script_keeps_the_output_of_its_background_work(run):
+    (run.work / "job.sbatch").write_text(f"#!/bin/sh\n#SBATCH -o log\n{PYTHON} -c '{SPIN}' &\n")
+    assert run("run", "job.sbatch").returncode == 0
+    assert (run.work / "log").read_text() == "done\n"
+
+
+def test_a_background_process_with_a_gpu_context_is_awaited(run):
+    (run.base / "dev").mkdir()
+    (run.base / "dev/nvidia-uvm").write_text("x")
+    code = f'import mmap, time; f = open("{run.base}/dev/nvidia-uvm"); m = mmap.mmap(f.fileno(), 1, prot=1); print(1)'
+    script = f"""{{ {PYTHON} -uc '{code}; time.sleep(1.5); open("result", "w")' & }} | head -n 1"""
+    assert run("run", "--out", "result", "--", "sh", "-c", script).returncode == 0
+
+
+@pytest.mark.parametrize("content, code", [("line\\n", 0), ("half a li", 125), ("\\0\\n", 125)])
+def test_a_half_written_output_fails_the_job(run, content, code):
+    done = run("run", "--time-limit", "1s", "--", "sh", "-c", f"exec 3>part; printf '{content}' >&3; sleep 60 &")
+    assert done.returncode == code and b"'part' was still open" in done.stderr
 
 
 def test_the_time_limit_ends_the_wait_for_a_leftover_process(anywhere):
@@ -121,37 +149,6 @@ def test_files_that_are_nested_too_deeply_are_reported(run):
     assert done.returncode == 125
     assert b"cannot save output directory 'd/d/d/" in done.stderr and len(done.stderr) < 400
     assert (run.work / "shallow").exists()
-
-
-@pytest.mark.keeps_files
-def test_a_damaged_or_missing_file_of_a_local_run_is_not_delivered(run):
-    script = "for name in changed emptied intact removed; do echo content > $name; done; ln -s intact link"
-    assert run("run", "--", "sh", "-c", script).returncode == 0
-    files = run.jobs()[0] / "files"
-    (files / "changed").write_text("CONTENT\n")
-    (files / "emptied").write_text("")
-    (files / "removed").unlink()
-    done = run("get", "L1")
-    assert done.returncode == 1
-    for message in (b"changed is damaged", b"emptied is damaged", b"removed is missing"):
-        assert message in done.stderr
-    assert sorted(os.listdir(run.work)) == ["intact", "link"]
-
-
-@pytest.mark.keeps_files
-def test_files_of_a_local_run_that_died_with_its_machine_come_with_a_warning(run):
-    job = run.start("run", "--", "sh", "-c", "echo half > result; echo ready; exec sleep 600")
-    assert job.stdout.readline() == b"ready\n"
-    job.kill()
-    job.communicate()
-    eventually(lambda: not alive(), 30, "the end of the job")
-    temporary = list(run.tmp.iterdir())
-    (run.jobs()[0] / "order").write_text("")  # it was never synced
-    done = run("get", "L1")
-    assert done.returncode == 0 and b"output files of job L1 may be incomplete" in done.stderr
-    assert (run.work / "result").read_text() == "half\n"
-    for directory in temporary:  # only `order` named it
-        directory.rmdir()
 
 
 def test_jobs_functions_execs_and_reruns_have_the_submitters_umask(peer):

@@ -31,7 +31,6 @@ def tree(folder):
     (["."], ["log", "out/a.txt", "out/c.bin", "out/deep/b.txt"]),
     (["out/deep"], ["out/deep/b.txt"]),
 ])
-@pytest.mark.keeps_files
 def test_out_brings_back_what_matches(run, patterns, wanted):
     options = [word for pattern in patterns for word in ("--out", pattern)]
     done = run("run", *options, "--", "sh", "-c", MAKE)
@@ -156,7 +155,6 @@ def test_a_removed_file_stays_in_the_callers_folder(run):
     assert tree(run.work) == ["data"]
 
 
-@pytest.mark.keeps_files
 def test_nothing_is_written_through_a_link_that_leads_out(run):
     (run.base / "elsewhere").mkdir()
     (run.work / "out").symlink_to(run.base / "elsewhere")
@@ -168,7 +166,6 @@ def test_nothing_is_written_through_a_link_that_leads_out(run):
     assert (run.work / "kept" / "out" / "file").read_text() == "x\n"
 
 
-@pytest.mark.keeps_files
 def test_nothing_is_written_through_a_deep_link_or_dots(run):
     (run.base / "elsewhere").mkdir()
     (run.work / "a").mkdir()
@@ -206,14 +203,13 @@ def test_a_job_that_makes_a_link_cannot_make_gpl_write_through_it(run):
 
 
 @needs("other_users")
-@pytest.mark.keeps_files
 def test_125_when_results_cannot_be_written_and_the_command_succeeded(run):
     run.give_to_nobody()
     os.chown(run.work, 0, 0)
     for script, code in (("echo x >file", 125), ("echo x >file; exit 3", 3)):
         done = run.command(*as_nobody(), run.gpl, "run", "--out", "*", "--", "sh", "-c", script)
         assert done.returncode == code
-        assert b"output file file cannot be written" in done.stderr and b"Permission denied" in done.stderr
+        assert b"cannot write to directory" in done.stderr and b"Permission denied" in done.stderr
         got = run.command(*as_nobody(), run.gpl, "get", "last", "--into", str(run.tmp / "kept"))
         assert got.returncode == 0, got.stderr
         assert (run.tmp / "kept" / "file").read_text() == "x\n"
@@ -221,7 +217,6 @@ def test_125_when_results_cannot_be_written_and_the_command_succeeded(run):
         (run.tmp / "kept").rmdir()
 
 
-@pytest.mark.keeps_files
 def test_a_folder_in_the_way_of_a_result_is_told_and_nothing_is_lost(run):
     (run.work / "name").mkdir()
     done = run("run", "--out", "name", "--", "sh", "-c", "rmdir name; echo x >name")
@@ -244,18 +239,14 @@ def test_a_callers_folder_that_is_gone_at_the_end_loses_nothing(run):
     job.stdout.close()
     assert run("get", "last").returncode == 0
     assert (run.work / "file").read_text() == "x\n"
-    for path in run.jobs():
-        subprocess.run(["rm", "-r", path], check=True)
 
 
-@pytest.mark.keeps_files
 def test_files_of_no_stage_stay_where_they_are(run):
     done = run("run", "--no-stage", "--", "sh", "-c", "echo x >file")
     assert (done.returncode, done.stderr) == (0, b"")
-    assert tree(run.work) == ["file"] and run.jobs() == []
+    assert tree(run.work) == ["file"]
 
 
-@pytest.mark.keeps_files
 def test_a_job_in_a_work_tree_brings_back_ignored_files_as_well(run):
     git = make_git(run.work)
     (run.work / ".gitignore").write_text("*.o\n")
@@ -264,7 +255,6 @@ def test_a_job_in_a_work_tree_brings_back_ignored_files_as_well(run):
     assert (run.work / "a.o").exists()
 
 
-@pytest.mark.keeps_files
 def test_an_empty_file_and_a_file_of_100_mb_come_back(run):
     done = run("run", "--out", "*", "--", "sh", "-c",
                "touch empty; head -c 100000000 /dev/zero >large")

@@ -5,8 +5,6 @@ from conftest import eventually
 from counting_proxy import CountingProxy
 from members import ok
 
-pytestmark = pytest.mark.keeps_files
-
 
 @pytest.fixture
 def far(gpl, run):

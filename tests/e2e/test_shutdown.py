@@ -6,7 +6,6 @@ import pytest
 from cluster import Cluster
 from conftest import eventually, worker_cpus
 
-pytestmark = pytest.mark.keeps_files
 
 # It exits with 0 after its last save, as training programs do.
 TRAIN = """[ "$GPL_ATTEMPT" = 1 ] || { echo "resumed from $(cat ck/state)"; exit; }

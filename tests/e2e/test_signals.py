@@ -6,9 +6,9 @@ import subprocess
 import time
 
 import pytest
-from conftest import eventually, lines
+from conftest import eventually, lines, walk
 from gates import Gate
-from processes import alive
+from processes import alive, besides_queue
 
 STUBBORN = "trap '' INT TERM HUP; echo ready; while :; do sleep 0.05; done"
 
@@ -96,13 +96,13 @@ def test_a_hangup_ends_the_job_with_129(run):
 def test_timeout_gives_124_and_leaves_nothing(run):
     done = run.bash("timeout 2 gpl run -- sleep 600; echo $?")
     assert done.stdout == b"124\n"
-    assert alive() == []
+    assert besides_queue() == []
 
 
 def test_timeout_around_several_processes_leaves_nothing(run):
     done = run.bash("timeout 0.5 gpl run -- sh -c 'sleep 61 & setsid sleep 62 & sleep 63'; echo $?")
     assert done.stdout == b"124\n"
-    assert alive() == []
+    assert besides_queue() == []
 
 
 def test_an_ignored_interrupt_stays_ignored_as_for_any_background_command(run):
@@ -170,18 +170,19 @@ def slow_to_stage(run):
 
 
 def stopped_in_staging(run, *command):
-    """A `gpl run` that SIGSTOP holds in the first half of its copy. A run that gets further is repeated."""
+    """A `gpl run` whose peer SIGSTOP holds in the first half of its copy, and that peer. A run that gets further is repeated."""
     def copied_bytes():
         with contextlib.suppress(FileNotFoundError):
-            return [copy.stat().st_blocks * 512 for path in run.jobs() for copy in path.rglob("large")]
+            return [copy.stat().st_blocks * 512 for copy in walk(run.state, "large")]
 
     for _ in range(10):
         job = run.start("run", "--", *command)
         eventually(lambda: copied_bytes() or job.poll() is not None, what="staging")
-        job.send_signal(signal.SIGSTOP)
+        [peer] = [process.pid for process in alive() if process.name == "gpl-queue"]
+        os.kill(peer, signal.SIGSTOP)
         if any(size < 150 << 20 for size in copied_bytes() or []):
-            return job
-        job.send_signal(signal.SIGCONT)
+            return job, peer
+        os.kill(peer, signal.SIGCONT)
         assert finish(job)[0] == 0
         (run.base / "ran").unlink(missing_ok=True)
     pytest.skip("staging is too fast to interrupt on this file system")
@@ -190,9 +191,9 @@ def stopped_in_staging(run, *command):
 @pytest.mark.parametrize("name, code", [("TERM", 143), ("INT", 130), ("HUP", 129)])
 def test_a_signal_before_staging_is_done_leaves_nothing(slow_to_stage, name, code):
     run = slow_to_stage
-    job = stopped_in_staging(run, "touch", str(run.base / "ran"))
+    job, peer = stopped_in_staging(run, "touch", str(run.base / "ran"))
     job.send_signal(getattr(signal, "SIG" + name))
-    job.send_signal(signal.SIGCONT)
+    os.kill(peer, signal.SIGCONT)
     assert finish(job) == (code, b"", b"")
     assert not (run.base / "ran").exists()
 
@@ -207,8 +208,7 @@ def test_an_interrupt_while_git_thinks_ends_it_at_once(run):
     eventually(lambda: any(process.command == "sleep 78" for process in alive(job.pid)), 30, "git")
     job.send_signal(signal.SIGINT)
     assert finish(job) == (-signal.SIGINT, b"", b"")
-    eventually(lambda: not alive(), 30, "that nothing is left")
-    assert not run.jobs()
+    eventually(lambda: not besides_queue(), 30, "that nothing is left")
 
 
 @pytest.mark.parametrize("words, code", [(("run", "--gpus", "1", "--", "true"), -signal.SIGINT), (("worker",), 0)])
@@ -217,10 +217,11 @@ def test_an_interrupt_while_devices_are_looked_at_ends_it_at_once(run, words, co
     tool.write_text("#!/bin/sh\nexec sleep 77\n")
     tool.chmod(0o755)
     gpl = run.start(*words)
-    eventually(lambda: any(process.command == "sleep 77" for process in alive(gpl.pid)), 30, "the look")
+    eventually(lambda: any(process.command == "sleep 77" for process in alive()), 30, "the look")
     gpl.send_signal(signal.SIGINT)
     assert gpl.wait(timeout=30) == code
     assert b"timed out" not in gpl.stderr.read()
+    run.stop_private_queue()
     # A keeper that was started and to which no peer came waits a while for one.
     eventually(lambda: not alive(), 30, "that nothing is left")
 
@@ -240,14 +241,11 @@ def test_a_signal_to_the_process_group_of_gpl_is_not_delivered_twice(run):
     assert finish(job)[:2] == (5, b"")
 
 
-def test_a_gpl_that_is_killed_in_its_staging_leaves_what_the_next_run_removes(slow_to_stage):
+def test_the_job_of_a_gpl_that_is_killed_in_its_staging_never_starts(slow_to_stage):
     run = slow_to_stage
-    job = stopped_in_staging(run, "true")
+    job, peer = stopped_in_staging(run, "touch", str(run.base / "ran"))
     job.kill()
     job.communicate()
-    # Nobody can clean up after SIGKILL at once; the folder's age says that it is nobody's.
-    for path in run.jobs():
-        subprocess.run(["touch", "-d", "2 minutes ago", path], check=True)
-    assert run("history").returncode == 0
-    assert run.jobs() == []
+    os.kill(peer, signal.SIGCONT)
+    assert run("wait", "last").returncode != 0 and not (run.base / "ran").exists()
     assert list(run.tmp.iterdir()) == []

@@ -7,8 +7,6 @@ from cluster import Cluster, Node
 from conftest import make_git
 from members import ok, refused
 
-pytestmark = pytest.mark.keeps_files
-
 
 @pytest.fixture
 def lab(gpl, run):
@@ -61,8 +59,6 @@ def test_a_source_that_was_never_stored_is_reported(lab):
     node = lab.nodes[0]
     ok(node, "run", "--no-stage", "--", "true")
     assert "--no-stage" in refused(node, "get", "--source", "1")
-    ok(node, "run", "--local", "--", "touch", "output")
-    assert "was not stored" in refused(node, "get", "--source", "L1")
     assert "cannot be combined" in refused(node, "get", "--source", "--follow", "1", code=2)
 
 

@@ -3,14 +3,13 @@ import signal
 import sys
 import textwrap
 
-import pytest
 from conftest import eventually
 from gates import Gate
 from namespaces import needs_namespaces
 from test_function_values import alone  # noqa: F401
 from test_functions import HEAD, notebook, pair, script, with_package  # noqa: F401
 
-pytestmark = [needs_namespaces, pytest.mark.keeps_files]
+pytestmark = needs_namespaces
 
 DO = """
     import concurrent.futures, subprocess
@@ -90,7 +89,7 @@ def test_what_cannot_be_spawned_or_read_is_an_error_that_says_why(alone):  # noq
     class Locked:
         def use(self): return lock
     """, """
-        for option, reason in dict(stream="stream=True", no_stage="no_stage=True", local="needs a cluster").items():
+        for option, reason in dict(stream="stream=True", no_stage="no_stage=True").items():
             assert reason in str(error_of(do.options(**{option: True}).spawn, "1"))
         assert "GPU" in str(error_of(do.options(gpus=64).spawn, "1"))
         def check(job, reason):

@@ -8,7 +8,7 @@ import pytest
 from capabilities import needs
 from conftest import NOBODY, as_nobody, eventually, lines
 from gates import Gate
-from processes import alive
+from processes import besides_queue
 
 PYTHON = "/usr/bin/python3"
 
@@ -81,8 +81,8 @@ def test_times_and_modes_arrive(run):
         path.chmod(mode)
         os.utime(path, ns=(1_500_000_000_123_456_789, 1_400_000_000_987_654_321))
     (run.work / "folder").mkdir(mode=0o750)
-    os.utime(run.work / "folder", (1_300_000_000, 1_300_000_000))
-    show = ["find", ".", "-mindepth", "1", "-printf", "%P %m %T@\n"]
+    # A tree does not record the times of directories.
+    show = ["find", ".", "-mindepth", "1", "-type", "d", "-printf", "%P %m\n", "-o", "-printf", "%P %m %T@\n"]
     wanted = run.command(*show).stdout
     assert sorted(lines(run("run", "--", *show).stdout)) == sorted(lines(wanted))
 
@@ -118,7 +118,7 @@ def test_a_sparse_file_stays_sparse_and_whole(run):
     done = run("run", "--", "sh", "-c", "stat -c %s sparse; du -k sparse | cut -f1;"
                "head -c 5 sparse; tail -c +3221225473 sparse | head -c 6")
     size, used, text = lines(done.stdout)
-    assert (int(size), text) == (5 << 30, "beginmiddle") and int(used) < 1000
+    assert (int(size), text) == (5 << 30, "beginmiddle") and int(used) < 9000  # KiB: two chunks have data
 
 
 def test_a_large_file_is_the_same(run):
@@ -325,4 +325,4 @@ def test_a_fifo_in_a_folder_that_stage_names_is_never_opened(run):
     os.mkfifo(run.work / "d" / "pipe")
     done = run("run", "--stage", "d", "--", "ls", "d", timeout=30)
     assert done.stdout == b"" and b"d/pipe" in done.stderr
-    assert alive() == []
+    assert besides_queue() == []

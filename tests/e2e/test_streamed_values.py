@@ -1,12 +1,11 @@
 """stream=True: large values of a call pass between the two programs without being stored."""
 
-import pytest
 from conftest import eventually
 from members import ok, refused
 from namespaces import needs_namespaces
 from test_functions import HEAD, caller, laptop, pair, script  # noqa: F401
 
-pytestmark = [needs_namespaces, pytest.mark.keeps_files]
+pytestmark = needs_namespaces
 
 DOUBLE = """
     import numpy

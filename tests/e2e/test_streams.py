@@ -2,6 +2,7 @@
 import os
 import pty
 import select
+import socket
 import subprocess
 import time
 
@@ -27,9 +28,27 @@ def test_if_and_while_take_it_as_a_condition(run):
     assert lines(done.stdout) == ["3", "not"]
 
 
-def test_a_while_read_loop_is_not_eaten(run):
-    done = run.bash("printf '1\\n2\\n3\\n' | while read -r x; do gpl run -- cat; echo got $x; done")
-    assert lines(done.stdout) == ["got 1", "got 2", "got 3"]
+@pytest.mark.parametrize("where", ["local", "worker"])
+def test_a_job_consumes_only_the_input_that_it_reads(run, request, where):
+    if where == "worker":
+        request.getfixturevalue("peer")
+    done = run.bash("""
+        loop() { while read -r x; do gpl run -- sh -c 'test $0 != 2 || { read y; echo job $y; }' $x; echo $x; done; }
+        seq 4 | loop; seq 4 > lines; loop < lines
+        seq 900000 | { gpl run -- dd bs=3000000 count=1 iflag=fullblock status=none; cat; } | cmp - <(seq 900000)""")
+    assert (done.returncode, lines(done.stdout)) == (0, ["1", "job 3", "2", "4"] * 2), done.stderr
+    ours, theirs = socket.socketpair()
+    with ours, theirs:
+        ours.sendall(b"one\ntwo\n")
+        assert run("run", "--", "sh", "-c", "read x; echo $x", stdin=theirs).stdout == b"one\n"
+        assert theirs.recv(99) == b"two\n"
+        assert run("run", "--", "true", stdin=theirs).returncode == 0  # open and idle
+
+
+def test_a_retry_reads_its_input_again_and_tasks_read_none(peer):
+    done = peer.place.bash("""seq 3 | gpl run --retries 1 -- sh -c 'wc -l; test $GPL_ATTEMPT = 2'
+                              seq 3 | { gpl run --array 0-1 -- cat; gpl submit -- cat >&2; wc -l; }""")
+    assert lines(done.stdout) == ["3"] * 3, done.stderr
 
 
 def test_command_substitution_takes_the_output_alone(run):
@@ -38,7 +57,7 @@ def test_command_substitution_takes_the_output_alone(run):
 
 
 def test_a_job_in_the_middle_of_a_pipeline(run):
-    done = run.bash("set -o pipefail; seq 5 | gpl run --stdin -- tac | head -2; "
+    done = run.bash("set -o pipefail; seq 5 | gpl run -- tac | head -2; "
                     "echo ${PIPESTATUS[@]}")
     assert lines(done.stdout) == ["5", "4", "0 0 0"]
 
@@ -73,16 +92,6 @@ def test_stdin_is_a_file_when_the_callers_is(run):
     (run.base / "input").write_text("from a file\n")
     with open(run.base / "input", encoding="utf-8") as file:
         assert run("run", "--stdin", "--", "cat", stdin=file).stdout == b"from a file\n"
-
-
-def test_without_stdin_the_job_reads_the_end_at_once(run):
-    read, write = os.pipe()  # an open pipe in which nothing comes
-    try:
-        done = run("run", "--", "sh", "-c", "cat; echo end", stdin=read, timeout=30)
-    finally:
-        os.close(read)
-        os.close(write)
-    assert done.stdout == b"end\n"
 
 
 def test_a_reader_that_leaves_ends_the_job_with_141(run):
@@ -139,30 +148,23 @@ def test_stdin_that_is_closed_and_passed_on_is_at_its_end(run):
     assert lines(done.stdout) == ["end", "0"]
 
 
-@pytest.mark.keeps_files
 def test_a_full_disk_under_stdout_does_not_stop_the_job(run):
     done = run.bash(f"gpl run -- sh -c 'echo one; sleep 0.2; echo two; touch {run.base}/ran'"
                     " >/dev/full")
     assert (run.base / "ran").exists()
     assert done.returncode == 125
     assert b"cannot write to standard output: No space left on device" in done.stderr
-    kept = run("get", "last", "--into", "kept")
-    assert kept.returncode == 0
-    outputs = list((run.work / "kept").glob("*.stdout"))
-    assert len(outputs) == 1 and outputs[0].read_bytes() == b"one\ntwo\n"
+    assert run("logs", "last").stdout == b"one\ntwo\n"
 
 
-@pytest.mark.keeps_files
 def test_a_full_disk_under_stdout_leaves_a_failing_jobs_code(run):
     assert run.bash("gpl run -- sh -c 'echo one; exit 3' >/dev/full").returncode == 3
 
 
-@pytest.mark.keeps_files
 def test_a_full_disk_under_stderr_is_survived_too(run):
     done = run.bash("gpl run -- sh -c 'echo out; echo err >&2; echo more' 2>/dev/full")
     assert lines(done.stdout) == ["out", "more"]
-    assert run("get", "last", "--into", "kept").returncode == 0
-    assert [path.read_bytes() for path in (run.work / "kept").glob("*.stderr")] == [b"err\n"]
+    assert run("logs", "last").stderr == b"err\n"
 
 
 def test_output_into_a_file_is_appended_to_when_the_caller_appends(run):

@@ -6,7 +6,7 @@ from namespaces import needs_namespaces
 from test_function_failures import LIBCUDA, desk  # noqa: F401
 from test_functions import script, with_package
 
-pytestmark = [needs_namespaces, pytest.mark.keeps_files]
+pytestmark = needs_namespaces
 
 
 def test_awaiting_a_call_that_raises_stop_iteration_raises(run):
@@ -52,7 +52,7 @@ def test_without_a_cluster_a_call_for_the_gpu_of_an_indirect_caller_fails(desk):
         assert chain(1, None, 1) == "done"
         assert "deadlock" in str(error_of(chain, 2, None, 1)) and "deadlock" in str(error_of(chain, 1, 1, 1))
         error = error_of(gpulayer.function(lambda: chain.spawn()).remote)
-        assert "from the main program" in str(error), error""")
+        assert "inside a job" in str(error), error""")
 
 
 def test_the_reader_of_a_queued_spawned_call_prints_why_it_waits(desk):  # noqa: F811

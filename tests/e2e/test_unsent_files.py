@@ -5,7 +5,6 @@ import sys
 import pytest
 from conftest import make_git
 
-pytestmark = pytest.mark.keeps_files
 APPEND = ("--", "sh", "-c", "echo new >>table.csv")
 
 

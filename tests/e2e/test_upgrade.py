@@ -17,8 +17,6 @@ from held import submit_held
 from processes import alive
 from test_keeper_generations import OtherBuild
 
-pytestmark = pytest.mark.keeps_files
-
 
 def ok(place, *words, **options):
     done = place(*words, **options)

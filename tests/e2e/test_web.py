@@ -214,7 +214,6 @@ def test_each_attempt_has_its_own_chunks(web, run):
     assert [(chunk["stream"], chunk["text"]) for chunk in page["chunks"]] == [("err", "try\n")] * 2
 
 
-@pytest.mark.keeps_files
 def test_an_array_is_shown_by_task(web, run):
     job = submit(run, "echo $GPL_TASK_ID | tee out$GPL_TASK_ID; [ $GPL_TASK_ID = 3 ]", "--array", "3-5")
     assert web.api(f"jobs/{job}")["failed_tasks"] == [{"first": 4, "last": 5}]

@@ -9,7 +9,6 @@ import pytest
 from conftest import eventually
 from processes import alive
 
-pytestmark = pytest.mark.keeps_files
 
 # Records its arguments, and starts the worker that the installed file describes. A file PROGRAM.denied makes it fail.
 STAND_IN = r"""

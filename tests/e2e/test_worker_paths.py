@@ -90,13 +90,13 @@ def test_invalid_worker_data_is_refused(home):
         assert "worker" in usage_error(home("run", "--worker-data", *words, "--", "true"))
 
 
-def test_a_requested_pythonpath_works_on_another_machine(home):
+def test_the_callers_pythonpath_works_on_another_machine(home):
     directories = [home.work / "src", home.work / "built", home.base / "outside"]
     for directory in directories:
         directory.mkdir()
         (directory / f"in_{directory.name}.py").write_text("def f():\n    import in_src, in_built, in_outside\n")
     (home.work / ".gplignore").write_text("built\n")
-    env, options = {"PYTHONPATH": ":".join(map(str, directories))}, ("--on", "lab2", "--env", "PYTHONPATH")
+    env, options = {"PYTHONPATH": ":".join(map(str, directories))}, ("--on", "lab2")
     output(home("run", *options, "--", "sh", "-c", "cd /; python3 -c 'import in_src; in_src.f()'", env=env))
     output(home("call", *options, "in_src:f", env=env))
 

@@ -143,7 +143,6 @@ def test_an_sbatch_array_without_its_variables_fails_as_bash_says(run):
     assert done.returncode == 1 and b"unbound variable" in done.stderr
 
 
-@pytest.mark.keeps_files
 def test_gromacs(run):
     need("gmx")
     bring(run, "gromacs.sh")

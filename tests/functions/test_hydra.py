@@ -10,7 +10,6 @@ from machines import cluster, machines
 from test_docs import CODE_BLOCK
 from test_functions import with_package
 
-pytestmark = pytest.mark.keeps_files
 
 PYTHON = pathlib.Path(os.environ["GPL_FUNCTIONS_ENV"] + "-types") / "bin/python"
 SWEEP = ["train.py", "-m", "hydra/launcher=gpl"]
@@ -98,10 +97,10 @@ def test_a_repeated_run_continues_in_its_directory(laptop, directory):
 
 
 def test_settings_are_job_options_and_may_depend_on_the_run(laptop):
-    laptop.env["SET_HERE"] = "1"
+    laptop.env["SET_HERE"] = "n"
     said = sweep(laptop, "lr=1,2", "hydra.launcher.env={NOTE:'n${lr}'}", "hydra.launcher.on=box",
-                 "hydra.sweeper.max_batch_size=1", "+x=${oc.env:SET_HERE,0}")
-    assert "lr=1 on box n1" in said and "lr=2 on box n2" in said and "hydra.launcher.env=[SET_HERE]" in said
+                 "hydra.sweeper.max_batch_size=1", "+x=${oc.env:SET_HERE}")
+    assert "lr=1 on box n1" in said and "lr=2 on box n2" in said
     said = sweep(laptop, "hydra.launcher.gpus=9", "hydra.sweep.dir=../elsewhere", code=1)
     assert "GPU" in said and "Traceback" not in said
     assert "gpuz" in sweep(laptop, "hydra.launcher.gpuz=1", code=1)

@@ -5,8 +5,6 @@ import pytest
 from pythons import Venv, installed_pythons
 from test_functions import script, with_package
 
-pytestmark = pytest.mark.keeps_files
-
 
 def find_python(minor):
     [found] = [path for path in installed_pythons() if path.endswith(minor)]

@@ -9,7 +9,6 @@ from machines import cluster, machines
 from pythons import installed_pythons
 from test_functions import check_all_pairs, pair, script, with_package  # noqa: F401
 
-pytestmark = pytest.mark.keeps_files
 
 PYTHON = pathlib.Path(os.environ["GPL_FUNCTIONS_ENV"]) / "bin/python"
 
@@ -146,6 +145,19 @@ def test_calls_from_the_workers_of_joblib_dask_and_a_data_loader(lab):
         assert [int(each) for each in torch.utils.data.DataLoader(Data(), num_workers=1)] == [1, 2, 3]
         with distributed.Client(n_workers=1, dashboard_address=None, host="127.0.0.1") as client:
             assert client.gather(client.map(work, range(3))) == [1, 2, 3]""", PYTHON)
+
+
+def test_a_tensor_that_the_program_has_changed_in_place_is_sent_and_an_unchanged_model_is_not(lab):
+    script(lab[0], """
+        import torch
+        SCALE, MODEL = torch.ones(2), torch.nn.Linear(2, 1)
+        MODEL.pid = os.getpid()
+        @gpulayer.function
+        def look(): return MODEL(SCALE).shape, SCALE.tolist(), MODEL.pid == os.getpid()
+        """, """
+        look()
+        SCALE *= 3
+        assert look.remote() == ((1,), [3, 3], True)""", PYTHON)
 
 
 def test_all_pairs_of_python_versions(pair):  # noqa: F811

@@ -6,8 +6,6 @@ from test_functions import script, with_package
 from test_generators import check_async_actor, check_method_streams
 from test_real_programs import PYTHON, lab  # noqa: F401
 
-pytestmark = pytest.mark.keeps_files
-
 
 def test_a_torch_model_on_another_host_streams_to_eight_callers_at_once(lab):  # noqa: F811
     script(lab[0], """

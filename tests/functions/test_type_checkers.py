@@ -5,7 +5,6 @@ import pathlib
 import pytest
 from type_checking import MYPY, check_types
 
-pytestmark = pytest.mark.keeps_files
 
 TOOLS = pathlib.Path(os.environ["GPL_FUNCTIONS_ENV"] + "-types")
 

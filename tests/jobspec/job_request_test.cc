@@ -93,11 +93,12 @@ TEST_CASE("who asks for help behind a job file does not get the job run") {
   CHECK(read.error().code == Code::invalid);
 }
 
-TEST_CASE("what makes no sense without a cluster is named; secrets and own data do") {
-  CHECK(needing_cluster(asked({"--secret", "TOKEN", "--data", "set", "--retries", "0"})).empty());
-  CHECK(needing_cluster(asked({"--data", "12:model.pt"})) == "--data JOB:PATH");
-  CHECK(needing_cluster(asked({"--data", "12:model.pt", "--retries", "1"})) == "--retries");
-  CHECK(needing_cluster(asked({"--on-loss", "wait"})) == "--on-loss");
+TEST_CASE("a job is a plain run unless it has an option that concerns queueing") {
+  CHECK(is_plain_run(asked({"--secret", "TOKEN", "--data", "set", "--retries", "0"})));
+  CHECK_FALSE(is_plain_run(asked({"--data", "12:model.pt"})));
+  CHECK_FALSE(is_plain_run(asked({"--retries", "1"})));
+  CHECK_FALSE(is_plain_run(asked({"--preemptible"})));
+  CHECK_FALSE(is_plain_run(asked({"--on-loss", "wait"})));
 }
 
 TEST_CASE("what is submitted has the spec, what it needs and the terms, and is valid") {

@@ -288,7 +288,6 @@ struct PeerScene {
     options.state_folder = state;
     options.program = "/bin/false";
     options.lending.cpus = 1;
-    options.write_local_runs = [](PeerId, const auto&) { return std::vector<std::string>(); };
     options.log = [this](PeerOptions::Matter matter, const std::string& line) {
       if (matter == PeerOptions::Matter::trouble) troubles.push_back(line);
     };

@@ -39,7 +39,7 @@ class Machine:
             (home / name).mkdir(mode=0o700, parents=True)
         (home / "bin/gpl").symlink_to(BINARY)
         (home / "config/gpl/gpl.toml").write_text(
-            f'mdns = false\nlisten = "127.0.0.1:0"\nlabels = {{smoke = "{home.name}"}}\n')
+            f'mdns = false\nqueue_idle_time = "1s"\nlisten = "127.0.0.1:0"\nlabels = {{smoke = "{home.name}"}}\n')
         self.env = {"HOME": str(home), "TMPDIR": str(home / "tmp"), "TERM": "xterm",
                     "XDG_CONFIG_HOME": str(home / "config"), "XDG_STATE_HOME": str(home / "state"),
                     "PATH": f"{home}/bin:{os.path.dirname(sys.executable)}:/usr/bin:/bin:/usr/sbin:/sbin"}

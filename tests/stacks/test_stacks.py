@@ -141,6 +141,10 @@ def test_torchrun(conda, single_loss):
     assert_one_world(shell(conda, "gpl run --nodes 2 --gpus 2 -- torchrun train_ddp.py"), 4, single_loss)
 
 
+def test_torchrun_in_a_script(conda, single_loss):
+    assert_one_world(shell(conda, "gpl run --nodes 2 --gpus 2 -- sh -c 'true; torchrun train_ddp.py'"), 4, single_loss)
+
+
 def test_two_torchrun_jobs_share_a_machine(conda):
     (conda.work / "meet.py").write_text(
         "import os, sys, time\nopen(f'/dev/shm/{sys.argv[1]}', 'w')\n"
@@ -163,7 +167,7 @@ def test_accelerate_starts_a_rank_for_each_gpu(conda, single_loss):
 
 def test_accelerate_in_a_script(conda, single_loss):
     (conda.work / "train.sh").write_text("accelerate launch train_accelerate.py\n")
-    assert "pass --launcher accelerate" in shell(conda, "gpl run --nodes 2 -- sh train.sh").stderr
+    assert "pass --launcher accelerate" in shell(conda, "gpl run --nodes 2 -- sh train.sh || [ $? = 125 ]").stderr
     assert_one_world(shell(conda, "gpl run --nodes 2 --launcher accelerate -- sh train.sh"), 2, single_loss)
 
 

@@ -15,8 +15,6 @@ from packages import package_binary, released_binary, released_package
 from system_worker import private_system
 from workload import OLD, Workload, told
 
-pytestmark = pytest.mark.keeps_files
-
 
 @pytest.fixture
 def old():

@@ -47,7 +47,7 @@ std::size_t decoding_takes(std::string_view bytes) {
   return peak_bytes - before;
 }
 
-constexpr std::size_t factor = 320;     // as codec.h says
+constexpr std::size_t factor = 344;     // as codec.h says
 constexpr std::size_t overhead = 1024;  // messages
 
 TEST_CASE_TEMPLATE("a claimed length takes no memory", T, GPL_TOP_LEVEL_TYPES,

@@ -168,6 +168,19 @@ inline std::vector<Command> sample_commands() {
       command::RecallCalls{{fence.placing()}, at},
       command::ChangeRules{peer, {1}, AccessRule{2, "cuda:0", {"ana"}, at, at, "paper", "bob"}, at},
       command::Evict{fence.placing(), EvictionCause::maintenance, "bob", at},
+      command::Import{{3, 4},
+                      {"", peer, 1000},
+                      JobId{12},
+                      {},
+                      at,
+                      at,
+                      at,
+                      {{TaskRange{}, Exited{3}}},
+                      2,
+                      {{TaskRange{}, AttemptId{2}, {true, true, false}, 1}},
+                      {},
+                      {{"lab1"}},
+                      "numpy 2"},
   };
 }
 

@@ -138,9 +138,8 @@ int run_service_step(Call& call) {
   const std::string step = joined(call.options.rest, " ");
   if (step == "start") return startup::start_worker_service();
   if (step == "resume") return startup::resume_worker();
-  if (step == "queue") return startup::start_private_peer(startup::QueueStart::resume);
-  if (step == "queue create") return startup::start_private_peer(startup::QueueStart::create);
-  if (step == "queue replace") return startup::start_private_peer(startup::QueueStart::replace);
+  if (TextCursor cursor(step); cursor.take("queue"))
+    return startup::run_queue_step(trimmed(cursor.rest()));
   if (TextCursor cursor(step); cursor.take("links "))
     return startup::run_link_step(std::string(cursor.rest()));
   if (TextCursor cursor(step); cursor.take("check-upgrade"))

@@ -7,8 +7,6 @@
 
 #include "commands.h"
 #include "gpl/client/private_queue.h"
-#include "gpl/client/run_folders.h"
-#include "gpl/client/salvaged_runs.h"
 #include "gpl/config/private_queue.h"
 #include "gpl/config/system_worker.h"
 #include "gpl/core/text.h"
@@ -36,7 +34,7 @@ Usage: gpl leave [OPTIONS]
 
 Other machines first copy the inputs, checkpoints, logs and output files that
 only this one has. Results that they cannot take and that nobody has downloaded
-become local runs, for 'gpl get'. The rest of this machine's data is deleted.
+move to the private queue. The rest of this machine's data is deleted.
 The command fails while jobs are running here, or if an unfinished job would
 lose data. On the cluster's last machine, it also fails while jobs are queued.
 To stop the worker and keep its data, use 'gpl worker stop'.
@@ -61,8 +59,10 @@ bool wait_until_gone(const std::vector<std::string>& paths) {
   return false;
 }
 
+using KeptJobs = std::vector<wire::HandingOver::Kept>;
+
 Status ask_to_leave(client::Session& session, const wire::LeaveCluster& request,
-                    const client::Voice& voice) {
+                    const client::Voice& voice, KeptJobs& kept) {
   posix::Timer word = say_if_long(session, voice, "waiting for this machine's jobs to end");
   std::optional<Moment> next_report;
   std::optional<Status> result;
@@ -75,6 +75,7 @@ Status ask_to_leave(client::Session& session, const wire::LeaveCluster& request,
       return;
     }
     word.cancel();
+    kept = progress->kept;
     for (const std::string& lost : progress->lost)
       voice.complain("warning: no other machine could take " + printable(lost) +
                      ". Deleting the last copy");
@@ -87,35 +88,23 @@ Status ask_to_leave(client::Session& session, const wire::LeaveCluster& request,
   return result.value_or(waited);
 }
 
-/// Names the runs after `last_before`. Returns false if there are none.
-bool report_salvaged(const std::string& state, JobId last_before, const client::Voice& voice) {
+void report_kept(KeptJobs jobs, bool is_system_worker, const client::Voice& voice) {
   constexpr std::size_t max_named = 5;
-  std::vector<client::SalvagedRun> runs = client::list_salvaged_runs(state);
-  std::erase_if(runs, [&](const client::SalvagedRun& run) { return run.run <= last_before; });
-  if (runs.empty()) return false;
-  std::ranges::reverse(runs);
+  const auto id_of = [](const auto& job) { return "L" + std::to_string(job.id.value); };
+  std::ranges::reverse(jobs);
   std::vector<std::string> names;
-  for (const client::SalvagedRun& run : runs)
-    if (names.size() < max_named)
-      names.push_back(printable(run.label) + " as " + client::local_name(run.run));
-  if (runs.size() > max_named) names.push_back(counted(runs.size() - max_named, "older job"));
-  const std::string program = config::is_system_state(state) ? "sudo -u gpl gpl" : "gpl";
+  for (const auto& job : jobs)
+    if (names.size() < max_named) names.push_back(printable(job.label) + " as " + id_of(job));
+  if (jobs.size() > max_named) names.push_back(counted(jobs.size() - max_named, "older job"));
+  const std::string program = is_system_worker ? "sudo -u gpl gpl" : "gpl";
   voice.complain(
-      "kept the results that no other machine could take as local runs: " + in_words(names) +
+      "kept the results that no other machine could take in the private queue: " + in_words(names) +
       ". List them with '" + program + " history', and download one with '" + program + " get " +
-      client::local_name(runs.front().run) + "'");
-  if (const auto call = std::ranges::find_if(runs, &client::SalvagedRun::has_value);
-      call != runs.end())
-    voice.say("read the value of a spawned call with gpulayer.job('" +
-              client::local_name(call->run) + "').result(trust=True)");
-  return true;
-}
-
-std::string worker_state_directory(const config::Folders& own) {
-  if (!config::uses_system_worker(own)) return own.state;
-  return config::find_state_folder(config::system_home, probe::this_machine(),
-                                   config::may_be_shared(config::system_home))
-      .path;
+      id_of(jobs.front()) + "'");
+  if (const auto call = std::ranges::find_if(jobs, &wire::HandingOver::Kept::has_value);
+      call != jobs.end())
+    voice.say("read the value of a spawned call with gpulayer.job('" + id_of(*call) +
+              "').result(trust=True)");
 }
 
 bool uses_cluster(const config::Folders& folders) {
@@ -165,16 +154,16 @@ int leave(Call& call) {
     for (const char* name : {"/peer", "/attempts", "/store", "/secrets", "/left"})
       paths.push_back(state + name);
   }
-  const std::string worker_state = worker_state_directory(folders.value());
-  const std::vector<client::SalvagedRun> earlier = client::list_salvaged_runs(worker_state);
+  const bool is_system_worker =
+      config::uses_system_worker(folders.value()) || config::is_system_state(state);
   // Another command must not start the next peer while this one deletes its data.
   const Result<posix::Fd> lock = is_private ? startup::lock_private_queue(state) : posix::Fd();
   if (!lock.ok()) return complain_of(lock.error(), 1);
+  KeptJobs kept;
   const Status done =
-      ask_to_leave(*session.value(), {options.has("end-jobs"), options.has("force")}, voice);
+      ask_to_leave(*session.value(), {options.has("end-jobs"), options.has("force")}, voice, kept);
   if (!done.ok()) return complain_of_answer(done.error(), *session.value());
-  const bool has_kept =
-      report_salvaged(worker_state, earlier.empty() ? JobId{} : earlier.back().run, voice);
+  if (!kept.empty()) report_kept(kept, is_system_worker, voice);
   if (!wait_until_gone(paths)) {
     complain(
         "this machine has left its cluster, but the worker has not exited within 30 s. See the "
@@ -185,7 +174,7 @@ int leave(Call& call) {
       std::string(is_private
                       ? "deleted the private queue, with"
                       : "this machine has left its cluster. Deleted its copy of the queue and") +
-      " its job records, logs and " + std::string(has_kept ? "other " : "") + "output files" +
+      " its job records, logs and " + std::string(kept.empty() ? "" : "other ") + "output files" +
       (paths.empty() ? std::string() : " (" + state + ")"));
   return 0;
 }

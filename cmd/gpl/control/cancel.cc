@@ -9,6 +9,7 @@ constexpr OptionRow cancel_rows[] = {
     {"wait", Kind::flag, "", "Options:", "wait until the jobs have ended"},
     everyone_row,
     {"quiet", Kind::flag, "", "Options:", "print only errors"},
+    local_row,
     peers_row,
 };
 

@@ -16,6 +16,7 @@ constexpr OptionRow exec_rows[] = {
      "Options:", "forward standard input to the command (-i). By default its input is empty", 'i'},
     {"tty", Kind::flag, "", "Options:", "allocate a terminal (-t), as for bash, htop or gdb", 't'},
     {"everyone", Kind::flag, "", "Options:", "make 'last' include other users' jobs"},
+    local_row,
     peers_row,
 };
 

@@ -7,6 +7,7 @@ constexpr OptionRow hold_rows[] = {
     {"lock", Kind::flag, "", "Options:", "as an administrator: the job's owner cannot release it"},
     everyone_row,
     {"quiet", Kind::flag, "", "Options:", "print only errors"},
+    local_row,
     peers_row,
 };
 
@@ -50,9 +51,8 @@ int hold(Call& call) {
     if (chosen.job.status.state == JobState::starting)
       call.voice.say("note: " + name_of_job(chosen.job.id) +
                      " is already assigned to a machine, and may start despite the hold");
-  return ask_each(call, "hold", [&](JobId job) {
-    return wire::HoldJob{job, call.options.has("lock")};
-  });
+  return ask_each(call, "hold",
+                  [&](JobId job) { return wire::HoldJob{job, call.options.has("lock")}; });
 }
 
 int release(Call& call) {

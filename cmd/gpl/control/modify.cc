@@ -22,6 +22,7 @@ constexpr OptionRow modify_rows[] = {
      "limit or replicas"},
     everyone_row,
     {"quiet", Kind::flag, "", "Options:", "print only errors"},
+    local_row,
     peers_row,
 };
 

@@ -5,11 +5,9 @@
 #include <span>
 
 #include "commands.h"
-#include "gpl/client/run_folders.h"
 #include "gpl/client/text_table.h"
 #include "gpl/core/environment.h"
 #include "gpl/jobspec/job_request.h"
-#include "gpl/migrate/format_1.h"
 #include "gpl/posix/clock.h"
 #include "gpl/probe/machine.h"
 #include "gpl/probe/python_env.h"
@@ -224,18 +222,6 @@ void add_jobs(Candidates& to, bool several) {
                                                summary(job.name, job.command));
 }
 
-void add_kept_jobs(Candidates& to) {
-  const Result<config::Folders> folders = config::user_folders();
-  if (!folders.ok()) return;
-  migrate::migrate_local_runs(folders.value().state, [](const std::string&) {});
-  Result<client::RunFolders> runs_here = client::RunFolders::open(folders.value().state);
-  if (!runs_here.ok()) return;
-  const auto runs = runs_here.value().kept();
-  if (!runs.ok()) return;
-  for (const client::KeptRun& run : runs.value())
-    to.add(client::local_name(run.job), summary(run.name, run.command));
-}
-
 void add_peers(Candidates& to) {
   for (const wire::PeerSummary& peer : cluster().peers)
     to.add(peer.view.name, wire::name_of(peer.state));
@@ -310,8 +296,6 @@ void add_words(Candidates& to, Takes takes, Words before) {
     case Takes::job_file_or_command:
       return to.ask_shell("files");
     case Takes::kept_job:
-      add_kept_jobs(to);
-      return add_jobs(to, true);
     case Takes::job:
       return add_jobs(to, true);
     case Takes::job_and_command:

@@ -99,10 +99,10 @@ std::vector<Finding> check_driver() {
   return found;
 }
 
-/// The runtimes of local runs.
+/// The runtimes of the private queue.
 std::vector<Finding> check_runtimes(const config::Configuration& configuration) {
   config::RuntimeChoice choice =
-      config::choose_runtimes(configuration, config::RuntimeUser::local_run);
+      config::choose_runtimes(configuration, config::RuntimeUser::private_queue);
   std::vector<Finding> found = std::move(choice.excluded);
   for (const ContainerRuntime runtime : choice.allowed) {
     found.push_back(probe::finding_of(probe::check_runtime(runtime, true)));

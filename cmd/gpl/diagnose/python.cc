@@ -2,7 +2,6 @@
 #include "commands.h"
 #include "gpl/bridge/call_queries.h"
 #include "gpl/bridge/package_server.h"
-#include "gpl/config/private_queue.h"
 #include "gpl/core/text.h"
 #include "gpl/jobspec/job_request.h"
 #include "gpl/posix/spawn.h"
@@ -21,7 +20,9 @@ constexpr OptionRow python_rows[] = {
     {"serve", Kind::flag, "",
      "Used internally by the package:", "run the calls received on standard input"},
     {"local", Kind::flag, "",
-     "Used internally by the package:", "with --serve: run them here, bypassing any cluster"},
+     "Used internally by the package:", "with --serve: use the private queue"},
+    {"detach", Kind::flag, "",
+     "Used internally by the package:", "with --serve: the calls outlive this process"},
     {"no-default", Kind::list, "KEY",
      "Used internally by the package:", "with --serve: as in 'gpl run'"},
     {"result", Kind::value, "JOB",
@@ -69,15 +70,8 @@ Status install_if_supported(const std::string& site) {
 }
 
 int query_call(const Call& call, const std::string& option) {
-  const std::string name = call.options.last(option);
-  const bool is_local = option == "result" && name.starts_with('L');
-  const auto job = number_in<std::uint64_t>(name.substr(is_local ? 1 : 0));
+  const auto job = number_in<std::uint64_t>(call.options.last(option));
   if (!job || *job == 0) return usage_error("python", "--" + option + " must be a job number");
-  if (is_local) {
-    const Result<config::Folders> folders = own_folders();
-    if (!folders.ok()) return complain_of(folders.error(), 1);
-    return print(bridge::query_local_result(folders.value().state, JobId{*job}));
-  }
   const auto session = open_session(call.options, call.voice);
   if (!session.ok()) return complain_of(session.error(), 1);
   const auto query = option == "result"   ? bridge::query_call_result
@@ -91,8 +85,10 @@ int python_package(Call& call) {
   for (const char* option : {"result", "locate", "await"})
     if (call.options.has(option)) return query_call(call, option);
   if (call.options.has("serve")) {
-    client::ClusterChoice choice = cluster_choice(call.options);
-    if (choice.peers == config::private_queue_url) choice.queue = client::QueueUse::create;
+    using enum client::QueueUse;
+    client::ClusterChoice choice =
+        cluster_choice(call.options, call.options.has("detach") ? create : attached);
+    choice.is_plain = choice.queue == attached;
     return bridge::serve_package(choice, call.voice);
   }
   if (call.options.has("path")) {

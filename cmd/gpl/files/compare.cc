@@ -1,8 +1,9 @@
 #include <optional>
+#include <ranges>
 #include <utility>
 
 #include "commands.h"
-#include "files/jobs_and_runs.h"
+#include "gpl/cli/job_groups.h"
 #include "gpl/client/compared_runs.h"
 #include "gpl/client/comparison.h"
 #include "gpl/client/metrics_search.h"
@@ -28,6 +29,7 @@ constexpr OptionRow compare_rows[] = {
     {"csv", Kind::flag, "", "Options:", "print CSV"},
     {"quiet", Kind::flag, "", "Options:", "suppress warnings"},
     everyone_row,
+    local_row,
     peers_row,
 };
 
@@ -58,65 +60,52 @@ std::string compare_fault(const ParsedOptions& options) {
   return valid.ok() ? "" : valid.error().message;
 }
 
-int print_code_changes(Call& call, const JobsAndRuns& selected) {
-  if (!selected.runs.empty())
-    return usage_error("compare", "--diff needs jobs of a cluster: local runs keep no code");
+int print_code_changes(Call& call, const std::vector<JobGroup>& groups) {
+  const JobGroup& selected = groups.front();
+  if (groups.size() > 1) return usage_error("compare", "--diff needs two jobs of the same queue");
   if (selected.jobs.size() != 2) return usage_error("compare", "--diff needs exactly two jobs");
   JobId from = selected.jobs[0].job.id;
   JobId to = selected.jobs[1].job.id;
   // The selection is ordered by number, but the first argument is the old side.
-  const auto first = client::choose_jobs(*call.session, {call.options.rest.front()},
+  const auto first = client::choose_jobs(*selected.session, {call.options.rest.front()},
                                          {.everyone = call.options.has("everyone")});
   if (!first.ok()) return complain_for("compare", first.error(), 1);
   if (first.value().front().job.id == to) std::swap(from, to);
-  const Result<std::string> changes = client::diff_sources(*call.session, from, to);
+  const Result<std::string> changes = client::diff_sources(*selected.session, from, to);
   if (!changes.ok()) return complain_for("compare", changes.error(), 1);
   if (changes.value().empty()) call.voice.say("both jobs have the same code");
   return print(changes.value());
 }
 
-Result<std::vector<client::ComparedRun>> collect_runs(Call& call, const JobsAndRuns& selected) {
-  const std::string metrics = call.options.last("metrics");
-  Result<std::vector<client::ComparedRun>> runs = std::vector<client::ComparedRun>();
-  if (!selected.jobs.empty()) {
-    // A whole job absorbs its tasks in the selection, but a distributed one means only node 0.
-    std::vector<client::ChosenJob> jobs = selected.jobs;
-    if (std::ranges::any_of(jobs, [](const client::ChosenJob& each) {
-          return !each.tasks && each.job.description && is_single_gang(*each.job.description);
-        }))
-      for (const std::string& word : call.options.rest)
-        for (const std::string_view part : split(word, ',')) {
-          if (part.find('.') == std::string_view::npos) continue;
-          const auto nodes =
-              client::choose_jobs(*call.session, {std::string(part)},
-                                  {.everyone = call.options.has("everyone"), .details = true});
-          if (nodes.ok()) jobs.insert(jobs.end(), nodes.value().begin(), nodes.value().end());
-        }
-    bool is_done = false;
-    client::RunCollector collector(*call.session, metrics, 0, [&](auto collected) {
-      runs = std::move(collected);
-      is_done = true;
-    });
-    collector.start(jobs);
-    if (Status waited = call.session->run_until([&] { return is_done; }); !waited.ok())
-      return std::move(waited).error();
-  }
-  if (runs.ok())
-    for (const client::KeptRun& run : selected.runs)
-      runs.value().push_back(client::read_local_run(*selected.folders, run, metrics));
-  return runs;
+Result<std::vector<client::ComparedRun>> collect_runs(Call& call, const JobGroup& selected) {
+  // A whole job absorbs its tasks in the selection, but a distributed one means only node 0.
+  std::vector<client::ChosenJob> jobs = selected.jobs;
+  if (std::ranges::any_of(jobs, [](const client::ChosenJob& each) {
+        return !each.tasks && each.job.description && is_single_gang(*each.job.description);
+      }))
+    for (const std::string& word : selected.arguments)
+      for (const std::string_view part : split(word, ',')) {
+        if (part.find('.') == std::string_view::npos) continue;
+        const auto nodes =
+            client::choose_jobs(*selected.session, {std::string(part)},
+                                {.everyone = call.options.has("everyone"), .details = true});
+        if (nodes.ok()) jobs.insert(jobs.end(), nodes.value().begin(), nodes.value().end());
+      }
+  std::optional<Result<std::vector<client::ComparedRun>>> runs;
+  client::RunCollector collector(*selected.session, call.options.last("metrics"), 0,
+                                 [&](auto collected) { runs = std::move(collected); });
+  collector.start(jobs);
+  const Status waited = selected.session->run_until([&] { return runs.has_value(); });
+  return waited.ok() ? *std::move(runs) : waited.error();
 }
 
-void suggest_metrics_files(Call& call, const JobsAndRuns& selected) {
+void suggest_metrics_files(Call& call, const JobGroup& selected) {
   std::optional<std::vector<std::string>> found;
-  if (selected.jobs.empty()) {
-    found = client::find_metrics_files(selected.runs.front());
-  } else {
-    client::MetricsFileSearch search(*call.session, [&](auto files) { found = std::move(files); });
-    search.start(selected.jobs);
-    if (Status waited = call.session->run_until([&] { return found.has_value(); }); !waited.ok())
-      return call.voice.say("cannot search for metrics files: " + waited.error().message);
-  }
+  client::MetricsFileSearch search(*selected.session,
+                                   [&](auto files) { found = std::move(files); });
+  search.start(selected.jobs);
+  if (Status waited = selected.session->run_until([&] { return found.has_value(); }); !waited.ok())
+    return call.voice.say("cannot search for metrics files: " + waited.error().message);
   for (std::string& pattern : *found) pattern = "--metrics " + shell_words({pattern});
   if (!found->empty())
     call.voice.say("for the metrics of these runs, use " + joined(*found, " or "));
@@ -124,15 +113,20 @@ void suggest_metrics_files(Call& call, const JobsAndRuns& selected) {
 
 int print_comparison(Call& call) {
   const ParsedOptions& options = call.options;
-  const Result<JobsAndRuns> selected =
-      choose_jobs_and_runs(call, options.rest, {.details = true, .records = true});
+  const auto selected =
+      choose_job_groups(options, call.voice, options.rest, {.details = true, .records = true});
   if (!selected.ok()) return complain_for("compare", selected.error(), 1);
   if (options.has("diff")) return print_code_changes(call, selected.value());
-  auto runs = collect_runs(call, selected.value());
-  if (!runs.ok()) return complain_for("compare", runs.error(), 1);
-  Result<client::Comparison> compared = client::compare_runs(
-      std::move(runs).value(), {options.last("metrics"), options.last("sort"),
-                                options.has("reverse"), options.has("all-columns")});
+  std::vector<client::ComparedRun> runs;
+  for (const JobGroup& group : selected.value()) {
+    auto some = collect_runs(call, group);
+    if (!some.ok()) return complain_for("compare", some.error(), 1);
+    for (client::ComparedRun& run : some.value()) run.is_local = !group.prefix.empty();
+    runs.append_range(some.value() | std::views::as_rvalue);
+  }
+  Result<client::Comparison> compared =
+      client::compare_runs(std::move(runs), {options.last("metrics"), options.last("sort"),
+                                             options.has("reverse"), options.has("all-columns")});
   if (!compared.ok()) return complain_for("compare", compared.error(), 1);
   client::Comparison& table = compared.value();
   if (const auto limit = number_in<std::size_t>(options.last("limit")))
@@ -153,7 +147,7 @@ int print_comparison(Call& call) {
       table.runs, [](const client::ComparedRun& run) { return !run.row.metrics.records.empty(); });
   if (!has_metrics && !table.runs.empty() && !options.has("quiet") &&
       (options.has("metrics") || (!options.has("json") && !options.has("csv"))))
-    suggest_metrics_files(call, selected.value());
+    suggest_metrics_files(call, selected.value().front());
   return table.problems.empty() ? status : 1;
 }
 

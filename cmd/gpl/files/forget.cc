@@ -1,7 +1,7 @@
 #include <algorithm>
 
 #include "commands.h"
-#include "files/jobs_and_runs.h"
+#include "gpl/cli/job_groups.h"
 #include "gpl/client/text_table.h"
 #include "gpl/core/text.h"
 
@@ -14,9 +14,8 @@ constexpr OptionRow forget_rows[] = {
     {"everyone", Kind::flag, "", "Options:",
      "select more jobs: 'last' and 'all' include those of other users, and their files are deleted "
      "too"},
-    {"local", Kind::flag, "",
-     "Options:", "select local runs (see 'gpl history') instead of cluster jobs"},
     {"quiet", Kind::flag, "", "Options:", "print only errors"},
+    local_row,
     peers_row,
 };
 
@@ -29,10 +28,9 @@ constexpr const char* forget_help =
 Usage: gpl forget [OPTIONS] JOB...
 
 JOB is a job number, a list such as 1-3,8, a job name, 'last' (your newest job)
-or 'all' (all your jobs that have ended). It can also be a local run such as L3
-(see 'gpl history'). Deletion is permanent. Files that you already downloaded
-are not affected. Files that an unfinished job uses through --data are deleted
-when that job ends.
+or 'all' (all your jobs that have ended). L3 is job 3 of the private queue.
+Deletion is permanent. Files that you already downloaded are not affected. Files
+that an unfinished job uses through --data are deleted when that job ends.
 )";
 
 /// `kept_files` omits the files that `--out` has delivered.
@@ -41,44 +39,30 @@ bool has_stored_files(const wire::JobSummary& job) {
 }
 
 /// Names the forgotten jobs whose files an unfinished job still needs, and returns their number.
-std::size_t report_postponed(Call& call, const std::vector<client::ChosenJob>& forgotten) {
-  auto jobs = client::choose_jobs(*call.session, {client::selector_of(forgotten)}, {});
+std::size_t report_postponed(client::Session& session,
+                             const std::vector<client::ChosenJob>& forgotten) {
+  auto jobs = client::choose_jobs(session, {client::selector_of(forgotten)}, {});
   if (!jobs.ok()) return 0;  // the deletion itself was confirmed
   std::erase_if(jobs.value(),
                 [](const client::ChosenJob& each) { return !has_stored_files(each.job); });
   if (!jobs.value().empty())
-    call.voice.say("an unfinished job uses the files of " +
-                   std::string(jobs.value().size() == 1 ? "job " : "jobs ") +
-                   client::shortened(client::selector_of(jobs.value()), 200) +
-                   ". They will be deleted when it ends");
+    session.voice().say("an unfinished job uses the files of " +
+                        std::string(jobs.value().size() == 1 ? "job " : "jobs ") +
+                        client::shortened(client::selector_of(jobs.value()), 200) +
+                        ". They will be deleted when it ends");
   return jobs.value().size();
 }
 
 int forget_jobs(Call& call) {
   const std::vector<std::string>& words = call.options.rest;
   if (words.empty()) return usage_error("forget", missing_job_message);
-  Result<JobsAndRuns> chosen = choose_jobs_and_runs(call, words, {.needs_unique_name = true});
-  if (!chosen.ok()) return complain_for("forget", chosen.error(), 1);
-  JobsAndRuns& meant = chosen.value();
-  for (const std::string& word : words)
-    if (!call.session && !call.options.has("local") && is_digit(word.front()))
-      return usage_error(
-          "forget",
-          "no cluster found. To delete the files of a local run, use 'gpl forget L" + word + "'");
-  if (Status whole = require_whole_jobs("forget", meant.jobs); !whole.ok())
-    return usage_error("forget", whole.error().message);
-  if (std::ranges::count(words, "all") > 0) {
-    std::erase_if(meant.jobs, [](const client::ChosenJob& each) { return !each.job.ended_at; });
-    std::erase_if(meant.runs, [](const client::KeptRun& run) { return run.outcome.empty(); });
-  }
+  auto groups = choose_job_groups(call.options, call.voice, words, {.needs_unique_name = true});
+  if (!groups.ok()) return complain_for("forget", groups.error(), 1);
+  for (const JobGroup& group : groups.value())
+    if (Status whole = require_whole_jobs("forget", group.jobs); !whole.ok())
+      return usage_error("forget", whole.error().message);
   int code = 0;
   std::uint64_t freed = 0;
-  for (const client::KeptRun& run : meant.runs) {
-    const auto locked = meant.folders->open_existing(run.job);
-    const Status gone = locked.ok() ? meant.folders->remove(run.job) : locked.error();
-    if (!gone.ok()) code = complain_for("forget", gone.error(), 1);
-    if (gone.ok()) ++freed;
-  }
   const auto question = [&](const client::ChosenJob& job) {
     return wire::ForgetJob{job.job.id, call.options.has("everything")};
   };
@@ -87,9 +71,13 @@ int forget_jobs(Call& call) {
     ++freed;
     if (has_stored_files(job.job)) had_files.push_back(job);
   };
-  if (!meant.jobs.empty())
-    code = std::max(code, change_each(*call.session, meant.jobs, question, forgotten));
-  if (!had_files.empty()) freed -= report_postponed(call, had_files);
+  for (JobGroup& group : groups.value()) {
+    if (std::ranges::contains(group.arguments, "all"))
+      std::erase_if(group.jobs, [](const client::ChosenJob& each) { return !each.job.ended_at; });
+    had_files.clear();
+    code = std::max(code, change_each(*group.session, group.jobs, question, forgotten));
+    if (!had_files.empty()) freed -= report_postponed(*group.session, had_files);
+  }
   if (freed > 0) call.voice.say("deleted the files of " + counted(freed, "job"));
   return code;
 }

@@ -7,24 +7,23 @@
 #include <iterator>
 #include <limits>
 #include <optional>
+#include <ranges>
 #include <set>
 #include <span>
 #include <string>
 #include <vector>
 
 #include "commands.h"
-#include "files/jobs_and_runs.h"
 #include "gpl/artifact/delivery.h"
 #include "gpl/artifact/entry.h"
 #include "gpl/artifact/unnamed_environments.h"
 #include "gpl/artifact/write_gate.h"
+#include "gpl/cli/job_groups.h"
 #include "gpl/client/download_paths.h"
 #include "gpl/client/fetch.h"
 #include "gpl/client/job_mirror.h"
 #include "gpl/client/job_source.h"
-#include "gpl/client/kept_run_delivery.h"
 #include "gpl/client/progress_line.h"
-#include "gpl/client/run_folders.h"
 #include "gpl/client/run_report.h"
 #include "gpl/client/text_table.h"
 #include "gpl/core/id.h"
@@ -55,10 +54,9 @@ constexpr OptionRow get_rows[] = {
      "default both versions are kept"},
     follow_links_row,
     everyone_row,
-    {"local", Kind::flag, "",
-     "Options:", "select local runs (see 'gpl history') instead of cluster jobs"},
     {"json", Kind::flag, "", "Options:", "list the downloaded files as JSON"},
     {"quiet", Kind::flag, "", "Options:", "print only errors"},
+    local_row,
     peers_row,
 };
 
@@ -74,8 +72,8 @@ Usage: gpl get [OPTIONS] JOB... [PATTERN...]
 
 JOB is a job number, a list such as 1-3,8, a job name, 'last' (your newest job)
 or 'all' (all your jobs, including ended ones). JOB.N selects task N of an
-array. JOB can also be a local run such as L3 (see 'gpl history'). With several
-jobs, each job's files go into a subdirectory named after its number.
+array. L3 is job 3 of the private queue. With several jobs, each job's files go
+into a subdirectory named after its number.
 
 PATTERN is a glob (default: all files). 'gpl get 7 12' downloads two jobs; for
 the file named 12 of job 7, write 'gpl get 7 ./12'. Without a PATTERN, files
@@ -83,7 +81,7 @@ that --out delivered are skipped if they are intact. Files that nobody has
 downloaded are kept for at least a week, unless 'gpl forget' deletes them.
 )";
 
-/// A job of a peer, or a run that no cluster knew.
+/// The output files or the source of a job.
 struct KeptJob {
   JobId job;
   std::string name;  ///< "12", "14.17", "L3"
@@ -134,6 +132,10 @@ class Getting {
   bool follows() const { return options_.has("follow"); }
   bool extends() const { return follows() || options_.has("in-place"); }
   bool is_source() const { return options_.has("source"); }
+  void set_prefix(std::string prefix) { prefix_ = std::move(prefix); }
+  std::string name_of(const client::ChosenJob& job) const {
+    return prefix_ + client::selector_of({job});
+  }
   void fail(const Error& error) {
     (void)complain_for("get", error, 1);
     failed_ = true;
@@ -264,6 +266,7 @@ class Getting {
 
   const ParsedOptions& options_;
   std::vector<std::string> patterns_;  ///< none: everything
+  std::string prefix_;                 ///< of the current JobGroup
   Json jobs_ = Json::array();
   std::size_t written_ = 0;
   bool failed_ = false;
@@ -389,7 +392,7 @@ void get_job(ListedJob& listed, bool several, Getting& getting) {
                                 client::Voice(getting.quiet()), shows);
   };
   getting.get(
-      {job.id, client::selector_of({chosen}), !job.ended_at, job.command, synced.selected_at(),
+      {job.id, getting.name_of(chosen), !job.ended_at, job.command, synced.selected_at(),
        std::move(entries), bring, spec && job.is_own ? spec->outputs : std::vector<std::string>(),
        spec ? spec->folder : ""},
       several);
@@ -457,7 +460,7 @@ void get_source(client::Session& session, const wire::JobSummary& job, bool seve
     return delivered;
   };
   // Every existing file counts as the user's, however old it is.
-  getting.get({job.id, std::to_string(job.id.value), false, job.command, Instant{-1},
+  getting.get({job.id, getting.name_of({job, {}}), false, job.command, Instant{-1},
                source.files.entries(), bring},
               several);
   for (const std::string& warning : source.files.take_warnings()) complain(warning);
@@ -466,20 +469,20 @@ void get_source(client::Session& session, const wire::JobSummary& job, bool seve
 }
 
 /// Mirrors the jobs until they end, and marks them as ended. Returns an interrupting signal, or 0.
-Result<int> follow_files(Call& call, std::vector<client::ChosenJob>& jobs, bool several,
-                         Getting& getting) {
+Result<int> follow_files(Call& call, JobGroup& group, bool several, Getting& getting) {
+  std::vector<client::ChosenJob>& jobs = group.jobs;
   std::vector<client::MirroredJob> mirrored;
   for (client::ChosenJob& chosen : jobs) {
     wire::JobSummary& job = chosen.job;
     if (job.ended_at) continue;
-    const JobSpec spec = find_job_spec(*call.session, job.id).value_or(JobSpec());
+    const JobSpec spec = find_job_spec(*group.session, job.id).value_or(JobSpec());
     if (spec.staging == StagingMode::none)
       return Error{
           Code::not_found,
           name_of_job(job.id) + " uses --no-stage, so it writes directly to " + spec.folder};
     // A refusal would otherwise be retried until the job ends.
     if (!job.is_own)
-      if (auto files = client::JobFiles::ask(*call.session, client::results_so_far(chosen));
+      if (auto files = client::JobFiles::ask(*group.session, client::results_so_far(chosen));
           !files.ok())
         return files.error();
     const auto select = [&job, &getting](std::vector<artifact::Entry> files) {
@@ -494,7 +497,7 @@ Result<int> follow_files(Call& call, std::vector<client::ChosenJob>& jobs, bool 
       return download_beside_sync(job, files, files.entries(), target, std::move(sparing),
                                   call.voice, false);
     };
-    mirrored.push_back({chosen, getting.target_of(client::selector_of({chosen}), several),
+    mirrored.push_back({chosen, getting.target_of(getting.name_of(chosen), several),
                         getting.sparing_for(job.id, sync_record_of(job).selected_at(), true,
                                             job.is_own ? spec.outputs : std::vector<std::string>(),
                                             getting.parent_rules(spec.folder, several)),
@@ -504,7 +507,7 @@ Result<int> follow_files(Call& call, std::vector<client::ChosenJob>& jobs, bool 
   if (mirrored.empty()) return 0;
   call.voice.say("following the files of job " + client::selector_of(jobs) +
                  ". Ctrl-C stops only the download");
-  return client::mirror_jobs(*call.session, mirrored, call.voice);
+  return client::mirror_jobs(*group.session, mirrored, call.voice);
 }
 
 std::string get_fault(const ParsedOptions& options) {
@@ -520,50 +523,25 @@ int get(Call& call) {
     return usage_error("get",
                        "missing JOB: a number, a name, 'last' or 'all'. Run 'gpl status' or 'gpl "
                        "history' to list jobs");
-  const auto patterns = std::find_if_not(words.begin() + 1, words.end(), names_jobs_or_runs);
-  Result<JobsAndRuns> meant = choose_jobs_and_runs(call, {words.begin(), patterns});
-  if (!meant.ok()) return complain_for("get", meant.error(), 1);
-  auto& [jobs, runs, folders] = meant.value();
-  const bool several = jobs.size() + runs.size() > 1;
+  const auto patterns = std::find_if(words.begin() + 1, words.end(), [](const std::string& word) {
+    return !parse_job_selector(word).ok();
+  });
+  auto groups = choose_job_groups(call.options, call.voice, {words.begin(), patterns});
+  if (!groups.ok()) return complain_for("get", groups.error(), 1);
+  const bool several = groups.value().size() > 1 || groups.value().front().jobs.size() > 1;
   Getting getting(call.options, client::normalize_typed_patterns({patterns, words.end()}));
-  if (getting.is_source()) {
-    for (const client::ChosenJob& chosen : jobs)
-      get_source(*call.session, chosen.job, several, getting);
-    for (const client::KeptRun& run : runs) getting.fail(no_source_error(run));
-    return getting.finish();
-  }
-  if (getting.follows()) {
-    for (const client::KeptRun& run : runs)
-      if (run.outcome.empty())
-        return usage_error("get", "--follow is for queued jobs. Read the files of local run " +
-                                      client::local_name(run.job) + " directly, in " +
-                                      run.files_path);
-    const Result<int> signal = follow_files(call, jobs, several, getting);
+  for (JobGroup& group : groups.value()) {
+    getting.set_prefix(group.prefix);
+    if (getting.is_source()) {
+      for (const client::ChosenJob& chosen : group.jobs)
+        get_source(*group.session, chosen.job, several, getting);
+      continue;
+    }
+    const Result<int> signal = getting.follows() ? follow_files(call, group, several, getting) : 0;
     if (!signal.ok()) return complain_for("get", signal.error(), 1);
     if (signal.value() != 0) return 128 + signal.value();
-  }
-  constexpr std::size_t together = transfer::FetchScheduler::max_window;
-  for (std::size_t at = 0; at < jobs.size(); at += together)
-    get_jobs(*call.session, std::span(jobs).subspan(at, std::min(together, jobs.size() - at)),
-             several, getting);
-  for (const client::KeptRun& run : runs) {
-    const auto bring = [&](const auto& wanted, const std::string& target, const auto& sparing) {
-      return client::deliver_kept_run(run, wanted, target, sparing);
-    };
-    std::vector<artifact::Entry> files = run.files;
-    for (artifact::Entry& file : files) file.path = relative_path(file.path);
-    getting.get({run.job,
-                 client::local_name(run.job),
-                 run.outcome.empty(),
-                 run.command,
-                 Instant{run.started_ms},
-                 std::move(files),
-                 bring,
-                 {},
-                 run.source_folder},
-                several);
-    if (!run.warning.empty()) complain(run.warning);
-    for (const std::string& message : run.left_out) getting.fail({Code::too_large, message});
+    for (const auto some : group.jobs | std::views::chunk(transfer::FetchScheduler::max_window))
+      get_jobs(*group.session, some, several, getting);
   }
   return getting.finish();
 }

@@ -2,10 +2,10 @@
 
 #include "commands.h"
 #include "gpl/client/current_queue.h"
+#include "gpl/client/fetch.h"
 #include "gpl/client/job_words.h"
-#include "gpl/client/run_folders.h"
+#include "gpl/client/private_queue.h"
 #include "gpl/client/text_table.h"
-#include "gpl/config/private_queue.h"
 #include "gpl/core/text.h"
 #include "gpl/views/json.h"
 
@@ -14,7 +14,7 @@ namespace {
 
 constexpr OptionRow history_rows[] = {
     {"json", Kind::flag, "", "Options:", "print the list as JSON"},
-    {"quiet", Kind::flag, "", "Options:", "print only the run IDs"},
+    {"quiet", Kind::flag, "", "Options:", "print only the job IDs"},
     {"limits", Kind::flag, "", "Cluster:", "show how long the cluster keeps ended jobs"},
     {"keep", Kind::value, "DUR", "Cluster:",
      "keep ended jobs, their logs and their files for DUR (default: 7d; administrators only)"},
@@ -24,7 +24,7 @@ constexpr OptionRow history_rows[] = {
 };
 
 constexpr const char* history_help_head =
-    R"(List the local runs that have output files available to 'gpl get'.
+    R"(List the jobs of the private queue that have output files for 'gpl get'.
 
   gpl history
   gpl history --json | jq '.jobs[].files'
@@ -32,41 +32,75 @@ constexpr const char* history_help_head =
 
 Usage: gpl history [OPTIONS]
 
-A local run is a job that ran without a cluster. Its ID is L1, L2 and so on.
-Its files are kept for at least a week, and after that until less than 10% of
-the disk is free. For cluster jobs, use 'gpl status --all'.
+The IDs L1, L2 and so on select these jobs also while a cluster is in use. For
+all jobs, use 'gpl status --all'.
 )";
 
-std::uint64_t total_bytes(const std::vector<artifact::Entry>& files) {
-  std::uint64_t sum = 0;
-  for (const artifact::Entry& file : files) sum += file.size_bytes;
-  return sum;
-}
+struct JobWithFiles {
+  wire::JobSummary job;
+  std::vector<artifact::Entry> files;
 
-std::string as_table(const std::vector<client::KeptRun>& runs) {
+  std::string id() const { return "L" + std::to_string(job.id.value); }
+  std::string outcome() const {
+    if (const auto* exited = std::get_if<Exited>(&*job.outcome))
+      return "exited " + std::to_string(exited->code);
+    if (const auto* signalled = std::get_if<Signalled>(&*job.outcome))
+      return "signalled " + std::to_string(signalled->signal);
+    return std::string(name_of(*job.outcome));
+  }
+};
+
+std::string as_table(const std::vector<JobWithFiles>& jobs) {
   client::TextTable table;
   table.header = {"JOB", "ENDED", "OUTCOME", "FILES", "SIZE", "COMMAND"};
   table.last_may_be_cut = true;
   table.numbers = {"FILES", "SIZE"};
-  for (const client::KeptRun& run : runs) {
-    const std::string ended = run.ended_ms == 0 ? "-" : client::local_time(Instant{run.ended_ms});
+  for (const JobWithFiles& each : jobs) {
+    std::uint64_t bytes = 0;
+    for (const artifact::Entry& file : each.files) bytes += file.size_bytes;
     table.rows.push_back(
-        {{client::local_name(run.job), ended, run.outcome, std::to_string(run.files.size()),
-          format_file_size(total_bytes(run.files)),
-          printable(run.name.empty() ? shell_words(run.command) : run.name)}});
+        {{each.id(), client::local_time(*each.job.ended_at), each.outcome(),
+          std::to_string(each.files.size()), format_file_size(bytes),
+          printable(each.job.name.empty() ? shell_words(each.job.command) : each.job.name)}});
   }
-  return runs.empty() ? "" : client::to_text(table, terminal_width(), takes_colour());
+  return jobs.empty() ? "" : client::to_text(table, terminal_width(), takes_colour());
 }
 
-Json run_json(const client::KeptRun& run) {
-  return {{"job", run.job},
-          {"name", or_null(run.name)},
-          {"command", run.command},
-          {"source_folder", run.source_folder},
-          {"started_ms", run.started_ms},
-          {"ended_ms", or_null(run.ended_ms)},
-          {"outcome", run.outcome},
-          {"files", list_of(run.files, views::file_json)}};
+Json history_json(const JobWithFiles& each) {
+  const wire::JobSummary& job = each.job;
+  return {{"job", job.id},
+          {"name", or_null(job.name)},
+          {"command", job.description ? job.description->spec.command : job.command},
+          {"source_folder", job.description ? job.description->spec.folder : ""},
+          {"started_ms", job.started_at.value_or(job.submitted_at)},
+          {"ended_ms", *job.ended_at},
+          {"outcome", each.outcome()},
+          {"files", list_of(each.files, views::file_json)}};
+}
+
+Result<std::vector<JobWithFiles>> list_jobs_with_files(const client::Voice& voice) {
+  const Result<config::Folders> folders = own_folders();
+  if (!folders.ok()) return folders.error();
+  if (Status usable = config::use_state_folder(folders.value().state); !usable.ok())
+    return usable.error();
+  const auto session =
+      client::open_private_queue(folders.value(), client::QueueUse::if_present, voice);
+  if (!session.ok()) return session.error();
+  std::vector<JobWithFiles> listed;
+  if (session.value() == nullptr) return listed;
+  auto jobs =
+      client::list_jobs(*session.value(), {{wire::JobQuery::Which::all, {}, {}, true}}, true);
+  if (!jobs.ok()) return jobs.error();
+  for (wire::JobSummary& job : jobs.value()) {
+    if (!job.ended_at || !job.outcome ||
+        (job.kept_files == 0 && !(job.description && job.description->checkpoint)))
+      continue;
+    const auto files = client::JobFiles::ask(*session.value(), {job.id, std::nullopt});
+    if (!files.ok()) return files.error();
+    if (!files.value().entries().empty())
+      listed.push_back({std::move(job), files.value().entries()});
+  }
+  return listed;
 }
 
 Result<wire::SetHistoryLimits> read_history_limits(const ParsedOptions& options) {
@@ -107,33 +141,26 @@ int manage_history_limits(const Call& call) {
                format_duration(file_retention(limits)) + ", together with their jobs.\n");
 }
 
-/// Decides without a connection, because the list of local runs must work offline.
-bool may_have_cluster(const ParsedOptions& options, const config::Folders& folders) {
-  const config::Meeting meeting = own_configuration(folders).value_or({}).meeting;
-  return !cluster_choice(options).peers.empty() || !meeting.peers.empty() ||
-         !meeting.ssh_peers.empty() || config::find_private_queue(folders.state) ||
-         ::access((folders.state + "/peer.sock").c_str(), F_OK) == 0;
+bool may_have_queue(const ParsedOptions& options) {
+  const config::Folders folders = config::user_folders().value_or({});
+  return !cluster_choice(options).peers.empty() || !client::preferred_cluster(folders).empty() ||
+         ::access((folders.state + "/peer").c_str(), F_OK) == 0;
 }
 
 int list_history(Call& call) {
   const ParsedOptions& options = call.options;
   if (options.has("limits") || options.has("keep") || options.has("keep-jobs"))
     return manage_history_limits(call);
-  Result<config::Folders> folders = own_folders();
-  if (!folders.ok()) return complain_for("history", folders.error(), 1);
-  Result<client::RunFolders> runs_here = client::RunFolders::open(folders.value().state);
-  if (!runs_here.ok()) return complain_for("history", runs_here.error(), 1);
-  const client::Voice voice(false);
-  Result<std::vector<client::KeptRun>> runs = runs_here.value().kept(&voice);
-  if (!runs.ok()) return complain_for("history", runs.error(), 1);
+  const Result<std::vector<JobWithFiles>> jobs = list_jobs_with_files(call.voice);
+  if (!jobs.ok()) return complain_for("history", jobs.error(), 1);
   if (options.has("json"))
-    return print(to_text({{"schema", 1}, {"jobs", list_of(runs.value(), run_json)}}));
-  if (runs.value().empty() &&
-      (::isatty(STDERR_FILENO) != 0 || may_have_cluster(options, folders.value())))
-    call.voice.say("no local run has output files. List cluster jobs with 'gpl status --all'");
-  if (!options.has("quiet")) return print(as_table(runs.value()));
+    return print(to_text({{"schema", 1}, {"jobs", list_of(jobs.value(), history_json)}}));
+  if (jobs.value().empty() && (::isatty(STDERR_FILENO) != 0 || may_have_queue(options)))
+    call.voice.say(
+        "no job of the private queue has output files. List jobs with 'gpl status --all'");
+  if (!options.has("quiet")) return print(as_table(jobs.value()));
   std::string numbers;
-  for (const client::KeptRun& run : runs.value()) numbers += client::local_name(run.job) + "\n";
+  for (const JobWithFiles& job : jobs.value()) numbers += job.id() + "\n";
   return print(numbers);
 }
 
@@ -141,7 +168,7 @@ int list_history(Call& call) {
 
 const Command history_command = {
     .name = "history",
-    .summary = "list runs without a cluster (for cluster jobs: status --all)",
+    .summary = "list private jobs with output files (all jobs: status --all)",
     .run = list_history,
     .options = history_rows,
     .help = history_help_head};

@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "commands.h"
-#include "files/jobs_and_runs.h"
 #include "gpl/artifact/path_patterns.h"
+#include "gpl/cli/job_groups.h"
 #include "gpl/client/download_paths.h"
 #include "gpl/client/fetch.h"
 #include "gpl/client/job_source.h"
@@ -22,9 +22,8 @@ namespace {
 constexpr OptionRow ls_rows[] = {
     {"source", Kind::flag, "", "Options:", "list the files that the job was submitted with"},
     everyone_row,
-    {"local", Kind::flag, "",
-     "Options:", "select a local run (see 'gpl history') instead of a cluster job"},
     {"json", Kind::flag, "", "Options:", "print the list as JSON"},
+    local_row,
     peers_row,
 };
 
@@ -37,8 +36,8 @@ constexpr const char* ls_help =
 
 Usage: gpl ls [OPTIONS] JOB [PATH...]
 
-JOB is a job number, a job name, 'last' or a local run such as L3. It may still
-be running. PATH is a file, a directory or a glob, as for 'gpl get'.
+JOB is a job number, a job name, 'last', or L3 for job 3 of the private queue.
+It may still be running. PATH is a file, a directory or a glob.
 )";
 
 struct FileListing {
@@ -50,22 +49,13 @@ struct FileListing {
   std::string lacking = {};
 };
 
-FileListing listing_of_run(const client::KeptRun& run) {
-  FileListing listing{run.job, client::local_name(run.job), !run.outcome.empty()};
-  for (const artifact::Entry& file : run.files)
-    listing.files.push_back({TaskId{}, file.path, file.size_bytes, file.mode, file.mtime_ns,
-                             file.type == artifact::EntryType::symlink});
-  listing.lacking = joined(run.left_out, "\n");
-  if (!run.warning.empty()) complain(run.warning);
-  return listing;
-}
-
-Result<FileListing> listing_of_job(Call& call, const client::ChosenJob& chosen,
+Result<FileListing> listing_of_job(Call& call, const JobGroup& group,
                                    const std::vector<std::string>& paths) {
-  FileListing listing{chosen.job.id, client::selector_of({chosen}),
+  const client::ChosenJob& chosen = group.jobs.front();
+  FileListing listing{chosen.job.id, group.prefix + client::selector_of({chosen}),
                       chosen.job.ended_at.has_value()};
   if (call.options.has("source")) {
-    const Result<client::JobSource> source = client::list_source(*call.session, chosen.job.id);
+    const Result<client::JobSource> source = client::list_source(*group.session, chosen.job.id);
     if (!source.ok()) return source.error();
     if (const std::string all = source.value().project_pattern(); paths.empty() && !all.empty())
       complain("job " + listing.name +
@@ -77,7 +67,7 @@ Result<FileListing> listing_of_job(Call& call, const client::ChosenJob& chosen,
     return listing;
   }
   const auto files =
-      client::JobFiles::ask(*call.session, client::results_so_far(chosen, paths), chosen.tasks);
+      client::JobFiles::ask(*group.session, client::results_so_far(chosen, paths), chosen.tasks);
   if (!files.ok()) return files.error();
   listing.files = files.value().listed();
   listing.has_tasks =
@@ -132,17 +122,14 @@ int list_job_files(Call& call) {
   if (words.empty())
     return usage_error("ls",
                        "missing JOB, whose files to list. To list jobs, did you mean 'status'?");
-  const Result<JobsAndRuns> meant = choose_jobs_and_runs(call, {words.front()});
-  if (!meant.ok()) return complain_for("ls", meant.error(), 1);
-  const auto& [jobs, runs, folders] = meant.value();
-  if (jobs.size() + runs.size() != 1)
+  const auto groups = choose_job_groups(call.options, call.voice, {words.front()});
+  if (!groups.ok()) return complain_for("ls", groups.error(), 1);
+  if (groups.value().front().jobs.size() != 1)
     return usage_error("ls", in_quotes(words.front()) + " must select exactly one job");
   const bool is_source = call.options.has("source");
-  if (is_source && jobs.empty()) return complain_for("ls", no_source_error(runs.front()), 1);
   const std::vector<std::string> paths =
       client::normalize_typed_patterns({words.begin() + 1, words.end()});
-  Result<FileListing> found =
-      jobs.empty() ? listing_of_run(runs.front()) : listing_of_job(call, jobs.front(), paths);
+  Result<FileListing> found = listing_of_job(call, groups.value().front(), paths);
   if (!found.ok()) return complain_for("ls", found.error(), 1);
   FileListing& listing = found.value();
   const artifact::PathPatterns patterns(paths);

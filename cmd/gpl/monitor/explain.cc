@@ -11,6 +11,7 @@ namespace {
 constexpr OptionRow explain_rows[] = {
     {"everyone", Kind::flag, "", "Options:", "make 'last' include other users' jobs"},
     {"json", Kind::flag, "", "Options:", "print one JSON object per job"},
+    local_row,
     peers_row,
 };
 

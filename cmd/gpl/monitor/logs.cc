@@ -26,6 +26,7 @@ constexpr OptionRow logs_rows[] = {
      "print only process (rank) N of a multi-node job. Ranks count from 0 across all nodes"},
     everyone_row,
     {"quiet", Kind::flag, "", "Options:", "suppress gpl's own messages, except errors"},
+    local_row,
     peers_row,
 };
 

@@ -47,6 +47,7 @@ constexpr OptionRow status_rows[] = {
     {"quiet", Kind::flag, "", "Options:",
      "print only job numbers, one per line (-q). With a filter such as --failed, print them as one "
      "list, such as 3-5,9"},
+    local_row,
     peers_row,
 };
 
@@ -185,11 +186,9 @@ int show_all(client::Session& session, const ParsedOptions& options) {
   if (options.has("json")) return print(views::jobs_json(jobs.value()));
   if (options.has("quiet")) return print_numbers(jobs.value());
   if (jobs.value().empty())
-    session.voice().say(std::string(options.has("everyone")
-                                        ? "the cluster's history has no jobs"
-                                        : "you have no jobs in the cluster's history. Pass "
-                                          "--everyone to include other users' jobs") +
-                        ". 'gpl history' lists local runs");
+    session.voice().say(options.has("everyone") ? "the cluster's history has no jobs"
+                                                : "you have no jobs in the cluster's history. Pass "
+                                                  "--everyone to include other users' jobs");
   return print_job_list(jobs.value(), options);
 }
 

@@ -22,7 +22,7 @@ namespace {
 
 constexpr std::size_t max_selected_jobs = 100;
 
-constexpr OptionRow top_rows[] = {everyone_row, peers_row};
+constexpr OptionRow top_rows[] = {everyone_row, local_row, peers_row};
 
 constexpr const char* top_help =
     R"(Show each GPU's load and holder, then machines and jobs, updated every second.

@@ -18,6 +18,7 @@ constexpr OptionRow wait_rows[] = {
     everyone_row,
     {"json", Kind::flag, "", "Options:", "print each job's outcome as JSON"},
     {"quiet", Kind::flag, "", "Options:", "print only errors"},
+    local_row,
     peers_row,
 };
 

@@ -24,6 +24,7 @@ constexpr OptionRow web_rows[] = {
      "a new token"},
     {"everyone", Kind::flag, "", "Options:", "make 'last' include other users' jobs"},
     {"quiet", Kind::flag, "", "Options:", "print only the URL and errors"},
+    local_row,
     peers_row,
 };
 

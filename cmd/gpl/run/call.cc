@@ -9,7 +9,6 @@
 #include "gpl/bridge/python_origins.h"
 #include "gpl/cli/user_files.h"
 #include "gpl/client/call_values.h"
-#include "gpl/client/callers_python.h"
 #include "gpl/client/function_calls.h"
 #include "gpl/client/prepared_calls.h"
 #include "gpl/client/python_hints.h"
@@ -56,7 +55,7 @@ Each line is parsed as JSON, or passed as a string if it is not valid JSON. Blan
 lines are skipped. Results are printed as JSON, one per line, in input order. A
 failed call prints null, is reported on stderr, and makes the exit code 1.
 --time-limit and --retries apply to each call, and each running call gets the
-requested GPUs, CPUs and memory. Without a cluster, the calls run one at a time.
+requested GPUs, CPUs and memory.
 )";
 
 std::string call_fault(const ParsedOptions& options) {
@@ -123,9 +122,9 @@ Result<int> stay_with(client::Session& session, client::CallValues& values, Func
   }
 }
 
-int show_call_plan(const Call& call, client::Session* session,
+int show_call_plan(const Call& call, client::Session& session,
                    const jobspec::Surroundings& around) {
-  Result<jobspec::JobRequest> asked = jobspec::read_function_job(call.options, session != nullptr);
+  Result<jobspec::JobRequest> asked = jobspec::read_function_job(call.options);
   if (!asked.ok()) return complain_of(asked.error(), exit_failed);
   asked.value().job.spec.calls.emplace();
   const Result<std::string> text =
@@ -140,9 +139,9 @@ int make_calls(Call& call, const char* form, std::vector<std::string> arguments,
   const Result<jobspec::Surroundings> around = jobspec::look_around();
   if (!around.ok()) return complain_of(around.error(), exit_failed);
   const auto& [folders, configuration, here] = around.value();
-  const client::QueueUse queue = jobspec::queue_use_of(call.options);
-  const auto session =
-      client::find_cluster(cluster_choice(call.options, queue), folders, call.voice);
+  client::ClusterChoice choice = cluster_choice(call.options, client::QueueUse::attached);
+  choice.is_plain = true;
+  const auto session = client::find_cluster(choice, folders, call.voice);
   if (!session.ok()) return complain_of(session.error(), exit_failed);
   Json header = {{"target", take_target(call.options, here)},
                  {"arguments", form},
@@ -151,17 +150,12 @@ int make_calls(Call& call, const char* form, std::vector<std::string> arguments,
   constexpr std::size_t most_listed = 200;
   call.options.rest.resize(std::min<std::size_t>(call.options.rest.size(), 20));
   for (std::string& word : call.options.rest) word.resize(std::min(word.size(), most_listed));
-  if (call.options.has("dry-run"))
-    return show_call_plan(call, session.value().get(), around.value());
+  if (call.options.has("dry-run")) return show_call_plan(call, *session.value(), around.value());
   Result<client::SubmissionRequest> request =
-      jobspec::function_request(call.options, around.value(), session.value() != nullptr);
+      jobspec::function_request(call.options, around.value());
   if (!request.ok()) return complain_of(request.error(), exit_failed);
   if (arguments.size() > 1 && call.options.has("assign-ahead"))
     call.voice.say("warning: --assign-ahead has no effect on a map, which runs as an array");
-  const auto list_for = [&](const client::SubmissionRequest& job) {
-    bridge::add_python_origins(header, job);
-    return client::CallList{to_text(header), "", std::move(arguments)};
-  };
   JobSpec spec = request.value().job.spec;
   spec.calls.emplace();
   std::string hint;
@@ -173,17 +167,14 @@ int make_calls(Call& call, const char* form, std::vector<std::string> arguments,
     if (!hint.empty()) call.voice.say(hint);
   };
   told.of_waiting = [] { return true; };
-  if (session.value() == nullptr) {
-    client::choose_python(request.value(), true, call.voice);
-    FunctionCalls calls(request.value(), list_for(request.value()), std::move(told), call.voice);
-    const Status ran = calls.run_here(configuration, folders.state);
-    return ran.ok() ? calls.exit_status() : complain_of(ran.error(), exit_failed);
-  }
   const auto job =
       client::PreparedCalls(*session.value(), call.voice).prepare("", [&] { return request; });
   if (!job.ok()) return complain_of(job.error(), exit_failed);
   client::CallValues values(*session.value(), std::nullopt, call.voice);
-  FunctionCalls calls(*job.value(), list_for(*job.value()), std::move(told), call.voice);
+  bridge::add_python_origins(header, *job.value());
+  client::CallList list{to_text(header), "", std::move(arguments)};
+  list.is_alone = true;
+  FunctionCalls calls(*job.value(), std::move(list), std::move(told), call.voice);
   const Result<int> by = stay_with(*session.value(), values, calls, print_failed);
   if (!by.ok()) return complain_of(by.error(), exit_failed);
   return by.value() != 0 ? 128 + by.value() : calls.exit_status();

@@ -185,7 +185,7 @@ int develop(Call& call) {
   if (call.options.has("dry-run")) {
     const Result<jobspec::JobRequest> asked = dev::read_session_request(call.options, name);
     const Result<std::string> text =
-        asked.ok() ? jobspec::dry_run_text(call.session.get(), jobspec::dev_options, asked.value(),
+        asked.ok() ? jobspec::dry_run_text(*call.session, jobspec::dev_options, asked.value(),
                                            around.value(), call.voice)
                    : asked.error();
     return text.ok() ? print(text.value()) : complain_of(text.error(), exit_failed);

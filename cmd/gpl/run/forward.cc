@@ -19,6 +19,7 @@ constexpr OptionRow forward_rows[] = {
     {"everyone", Kind::flag, "", "Options:", "make 'last' include other users' jobs"},
     {"json", Kind::flag, "", "Options:", "print the local address as JSON once it is bound"},
     {"quiet", Kind::flag, "", "Options:", "print only errors"},
+    local_row,
     peers_row,
 };
 

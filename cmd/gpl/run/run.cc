@@ -5,8 +5,9 @@
 
 #include "commands.h"
 #include "gpl/artifact/write_gate.h"
+#include "gpl/attempt/caller_guard.h"
+#include "gpl/client/caller_state.h"
 #include "gpl/client/callers_python.h"
-#include "gpl/client/embedded_run.h"
 #include "gpl/client/job_choice.h"
 #include "gpl/client/job_grid.h"
 #include "gpl/client/job_platform.h"
@@ -14,18 +15,23 @@
 #include "gpl/client/left_behind.h"
 #include "gpl/client/peer_run.h"
 #include "gpl/client/port_forward.h"
+#include "gpl/client/private_queue.h"
 #include "gpl/client/project_layout.h"
 #include "gpl/client/run_report.h"
 #include "gpl/client/submission.h"
 #include "gpl/client/taken_files.h"
+#include "gpl/config/private_queue.h"
 #include "gpl/core/attempt.h"
+#include "gpl/core/job_kind.h"
 #include "gpl/jobspec/batch_sizing.h"
 #include "gpl/jobspec/dry_run.h"
 #include "gpl/jobspec/ignored_options.h"
 #include "gpl/jobspec/job_request.h"
 #include "gpl/jobspec/project_defaults.h"
 #include "gpl/posix/clock.h"
+#include "gpl/posix/crash_report.h"
 #include "gpl/posix/file.h"
+#include "gpl/probe/last_crash.h"
 #include "gpl/views/json.h"
 
 namespace gpl::cmd {
@@ -43,10 +49,10 @@ Usage: gpl run [OPTIONS] -- COMMAND [ARG...]
        gpl run [OPTIONS] SCRIPT [ARG...]
 
 In a cluster, the job is queued and runs on a machine that meets its needs.
-Without one, it is a local run, which starts here immediately. Arrays,
-multi-node jobs, --checkpoint, --retries, --on-loss, --priority, --after,
---service and --allow-pending start a private queue on this machine instead.
-Ctrl-C interrupts the job. In a queue, Ctrl-\ detaches and leaves it running.
+Without one, it runs in your private queue on this machine. Either way, 'gpl
+status', 'gpl logs' and 'gpl rerun' know it afterwards. It inherits your
+variables, and reads piped input. Ctrl-C interrupts the job. In a cluster,
+Ctrl-\ detaches and leaves it running.
 FILE.toml is a job file, which holds a command and its options; see gpl-job(5).
 SCRIPT is a Slurm batch script with #SBATCH lines; see gpl-sbatch(7).
 Options default to the project's .gpl.toml, or [tool.gpl] in its pyproject.toml.
@@ -88,6 +94,7 @@ constexpr OptionRow attach_rows[] = {
      "print a JSON report to stdout when the job ends. The job's own stdout is redirected to "
      "stderr"},
     {"quiet", Kind::flag, "", "Options:", "suppress gpl's own messages, except errors"},
+    local_row,
     peers_row,
 };
 
@@ -155,6 +162,7 @@ client::Attachment attachment_of(const JobDescription& job, std::string here, co
   attachment.expects_task_outputs = *job.line_use != LineUse::argument;
   attachment.has_checkpoint = static_cast<bool>(job.checkpoint);
   attachment.follows_links = options.has("follow-links");
+  attachment.is_local = options.has("local");
   attachment.on_loss = job.on_loss;
   if (const auto* array = std::get_if<Array>(&job.shape)) attachment.array = *array;
   attachment.targets.task_folder = options.last("output-dir");
@@ -168,17 +176,16 @@ client::Attachment attachment_of(const JobDescription& job, std::string here, co
   return attachment;
 }
 
-/// Says how it went: the error, or with --json the report. `session`: with the peer that ran it;
-/// nullptr: it ran here. Returns the exit code.
-int finish_attached(client::Session* session, const JobSpec& spec,
+/// Says how it went: the error, or with --json the report. Returns the exit code.
+int finish_attached(client::Session& session, const JobSpec& spec,
                     const Result<client::RunReport>& told, const ParsedOptions& options) {
   if (!told.ok()) return complain_of(told.error(), exit_failed);
-  if (session != nullptr && told.value().exit_status != 0 && !told.value().interrupted)
-    client::say_left_behind(*session, told.value().job, client::Voice(options.has("quiet")));
+  if (told.value().exit_status != 0 && !told.value().interrupted)
+    client::say_left_behind(session, told.value().job, client::Voice(options.has("quiet")));
   if (!options.has("json")) return told.value().exit_status;
   client::RunReport report = told.value();
-  if (session != nullptr && report.outcome) {
-    if (const auto summary = summary_of(*session, report.job)) {
+  if (report.outcome) {
+    if (const auto summary = summary_of(session, report.job)) {
       if (summary->started_at) report.started_ms = summary->started_at->since_epoch_ms;
       if (summary->ended_at) report.ended_ms = summary->ended_at->since_epoch_ms;
     }
@@ -187,25 +194,23 @@ int finish_attached(client::Session* session, const JobSpec& spec,
   return report.exit_status;
 }
 
-Result<Explanation> explain(client::Session* session, client::SubmissionRequest request,
-                            const config::Configuration& configuration) {
-  if (session == nullptr) return client::explain_here(request.job.requirement, configuration);
+Result<Explanation> explain(client::Session& session, client::SubmissionRequest request) {
   // Who has its data is known by their content. Files are read only for who asks about some.
   if (request.data.empty()) {
     if (Status chosen = client::choose_layout(request); !chosen.ok()) return chosen.error();
     client::detect_platform(request);
-    if (Status settled = client::settle_python(*session, request, client::Voice(true));
+    if (Status settled = client::settle_python(session, request, client::Voice(true));
         !settled.ok())
       return std::move(settled).error();
   } else {
     const client::Voice silent(true);
-    Result<client::Submission> made = client::Submission::begin(*session, request, silent);
+    Result<client::Submission> made = client::Submission::begin(session, request, silent);
     if (!made.ok()) return std::move(made).error();
     if (Status named = made.value().name_trees(silent); !named.ok())
       return std::move(named).error();
     request.job = made.value().job();
   }
-  Result<wire::Explained> explained = session->ask_for<wire::Explained>(
+  Result<wire::Explained> explained = session.ask_for<wire::Explained>(
       wire::AskExplanation{std::nullopt, request.job.requirement, request.job.spec.time_limit,
                            false, std::optional(*request.job.preemptible)});
   if (!explained.ok()) return std::move(explained).error();
@@ -237,17 +242,13 @@ bool wants_terminal(const JobSpec& spec) {
          ::isatty(STDIN_FILENO) != 0;
 }
 
-/// `session`: nullptr: here.
-Result<client::RunReport> run(client::Session* session, client::SubmissionRequest request,
+Result<client::RunReport> run(client::Session& session, client::SubmissionRequest request,
                               const jobspec::Surroundings& around, client::Attachment attachment,
                               const client::Voice& voice) {
-  if (session == nullptr)
-    return client::run_embedded(std::move(request), attachment.targets, around.configuration,
-                                around.folders.state, voice);
-  jobspec::forward_variables(request.job.spec, around.configuration);
+  client::forward_variables(request.job.spec, around.configuration);
   std::optional<client::PortForward> forward;
   if (request.forward) {
-    if (Status bound = forward.emplace(*session, around.folders, voice).listen(*request.forward);
+    if (Status bound = forward.emplace(session, around.folders, voice).listen(*request.forward);
         !bound.ok())
       return std::move(bound).error();
     attachment.on_submitted = [&](JobId job) {
@@ -256,14 +257,14 @@ Result<client::RunReport> run(client::Session* session, client::SubmissionReques
     };
   }
   Result<client::Submission> submission =
-      client::Submission::begin(*session, std::move(request), voice);
+      client::Submission::begin(session, std::move(request), voice);
   if (!submission.ok()) return std::move(submission).error();
   Result<client::RunReport> report =
-      client::run_on_peer(*session, submission.value(), attachment, voice);
+      client::run_on_peer(session, submission.value(), attachment, voice);
   if (forward && report.ok() && report.value().outcome) forward->finish();
   if (const auto& wish = submission.value().job().checkpoint;
       wish && report.ok() && !report.value().interrupted && !report.value().failed_to_start())
-    if (const auto job = summary_of(*session, report.value().job);
+    if (const auto job = summary_of(session, report.value().job);
         job && job->status.checkpoint != CheckpointState::saved)
       voice.say("--checkpoint " + relative_path(wish->folder) + " was " + job->checkpoint +
                 (report.value().outcome && std::holds_alternative<Lost>(*report.value().outcome)
@@ -312,41 +313,52 @@ int run(Call& call) {
   const auto& [folders, configuration, here] = around.value();
   const client::Voice voice(asked.options.has("quiet"));  // a job file may say so
   if (const std::optional<int> code = report_skipped(asked, voice)) return *code;
-  const bool lists_grid = asked.options.has("dry-run") && grid_of(asked.job) != nullptr &&
-                          std::ranges::all_of(asked.data, [](const client::DataWish& wish) {
-                            return wish.job.empty();
-                          });
-  const client::QueueUse queue =
-      lists_grid ? client::QueueUse::never : jobspec::queue_use_of(asked);
+  client::ClusterChoice choice = cluster_choice(asked.options, client::QueueUse::attached);
+  choice.is_plain = jobspec::is_plain_run(asked);
+  // A child peer would not know those jobs.
+  if (jobspec::refers_to_queue(asked) && config::find_private_queue(folders.state))
+    choice.queue = client::QueueUse::if_present;
   const Result<std::unique_ptr<client::Session>> found =
-      client::find_cluster(cluster_choice(asked.options, queue), folders, voice);
+      client::need_cluster(choice, folders, voice);
   if (!found.ok()) return complain_of(found.error(), exit_failed);
-  client::Session* session = found.value().get();
-  if (session == nullptr) jobspec::drop_queue_defaults(read.value());
+  client::Session& session = *found.value();
+  const bool is_plain = choice.is_plain && client::can_offer_guard(session);
   jobspec::size_batch_job(session, asked, read.value().job, voice);
-  if (const std::string option = jobspec::needing_cluster(asked);
-      session == nullptr && !option.empty() && !lists_grid)
-    return usage_error("run", option + cli::format_needs_cluster(asked.options));
+  read.value().job.spec.offers_stdin =
+      !asked.job.spec.pass_stdin && client::may_have_input() &&
+      check_kind(kind_of(asked.job).with({JobTrait::input}).without({JobTrait::preemptible})).ok();
   Result<client::SubmissionRequest> request = jobspec::submission_of(asked, folders, here);
   if (!request.ok()) return complain_of(request.error(), exit_failed);
-  jobspec::warn_of_ignored_options(
-      asked, session == nullptr ? jobspec::RunMode::local : jobspec::RunMode::attached);
+  jobspec::warn_of_ignored_options(asked, jobspec::RunMode::attached);
   if (asked.options.has("dry-run") && !asked.options.has("explain")) {
     const Result<std::string> text =
         jobspec::dry_run_text(session, jobspec::run_options, asked, around.value(), voice);
     return text.ok() ? print(text.value()) : complain_of(text.error(), exit_failed);
   }
   request.value().listing = std::move(listing);
-  if (session != nullptr && !asked.options.has("notify"))
-    request.value().job.notify = configuration.notify;
-  client::choose_python(request.value(), session == nullptr, voice);
+  JobDescription& job = request.value().job;
+  if (!is_plain && !asked.options.has("notify")) job.notify = configuration.notify;
+  // The guard has no standard error to report a crash on.
+  if (is_plain) posix::record_crash_in(probe::last_crash_path(folders.state));
+  // A job that may start again needs its input replayed.
+  const bool hands_input = is_plain && takes_stdin(job.spec) && !job.spec.terminal &&
+                           job.retries == 0 && job.on_loss == OnLoss::wait && !*job.spec.batch &&
+                           !*job.preemptible;
+  const auto guard = is_plain ? attempt::CallerGuard::start(session.queue_directory(), hands_input)
+                              : std::unique_ptr<attempt::CallerGuard>();
+  if (!guard.ok()) return complain_of(guard.error(), exit_failed);
+  if (is_plain) job.requirement.guard_id = guard.value()->id();
+  if (is_plain) *job.requirement.hosts = {};  // A script's #SBATCH lines are for another cluster.
+  client::choose_python(request.value(), is_plain, voice);
   if (asked.options.has("explain"))
-    return show_explanation(explain(session, std::move(request).value(), configuration), asked);
+    return show_explanation(explain(session, std::move(request).value()), asked);
   if (wants_terminal(asked.job.spec))
     voice.say(
         "this command has no terminal and its standard input is empty. For an interactive session, "
         "use 'gpl run -t'");
   client::Attachment attachment = attachment_of(asked.job, here, call, asked.options);
+  attachment.ends_with_client = is_plain || session.is_child_peer();
+  if (hands_input) attachment.spec.offers_stdin = attachment.spec.pass_stdin = false;
   attachment.typed_outputs = request.value().typed_outputs;
   if (const auto rows = asked.attachments.find(attempt::grid_path); rows != asked.attachments.end())
     if (Status loaded = client::decode_grid_rows(rows->second, *attachment.targets.grid);
@@ -355,9 +367,12 @@ int run(Call& call) {
   if (const std::string& folder = attachment.targets.task_folder; !folder.empty())
     if (Status made = make_output_directory(folder, asked); !made.ok())
       return complain_of(made.error(), exit_failed);
-  return finish_attached(
-      session, asked.job.spec,
-      run(session, std::move(request).value(), around.value(), attachment, voice), asked.options);
+  Result<client::RunReport> report =
+      run(session, std::move(request).value(), around.value(), attachment, voice);
+  if (is_plain && report.ok() && report.value().outcome &&
+      !std::holds_alternative<FailedToStart>(*report.value().outcome))
+    report.value().usage = guard.value()->finish();
+  return finish_attached(session, asked.job.spec, report, asked.options);
 }
 
 int submit(Call& call) {
@@ -385,11 +400,12 @@ int attach(Call& call) {
   attachment.only_looks = true;
   attachment.is_own = job.is_own;
   // Who began it has the input; but anybody may type at a terminal.
+  attachment.spec.offers_stdin = false;
   attachment.spec.pass_stdin =
       attachment.spec.terminal && !job.ended_at && ::isatty(STDIN_FILENO) != 0;
   const Result<client::RunReport> report =
       client::attach_to(*call.session, job.id, attachment, call.voice);
-  return finish_attached(call.session.get(), attachment.spec, report, call.options);
+  return finish_attached(*call.session, attachment.spec, report, call.options);
 }
 
 }  // namespace

@@ -142,6 +142,10 @@ class ChunkStore {
   /// Whether a tree and all its chunks are there, by their names. To be asked while it is pinned.
   Result<bool> is_whole(const Digest& tree) const;
 
+  /// Durably links the objects that hold the tree's chunks in another store. An object whose name
+  /// is taken is skipped, so chunks may still be missing.
+  Status link_chunks_of(const ChunkStore& source, const Manifest& tree) const;
+
   /// Lets intakes keep large files in one piece.
   void enable_file_objects() const { folders_->writes_file_objects = true; }
   /// Begins to bring something in. Code::io, or denied.

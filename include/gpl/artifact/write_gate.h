@@ -75,15 +75,6 @@ class WriteGate {
   std::set<std::string> incoming_;       ///< the destinations of the batch, and their directories
 };
 
-/// The form in which a directory has the paths above the submitted one.
-enum class SourceLayout { stored, relative };
-
-/// `deliver` for the entries that pass the gate, by way of `deliver_by_level`.
-Result<Delivered> deliver_through_gate(const std::string& from, const std::vector<Entry>& entries,
-                                       const std::string& to, Handover handover,
-                                       const Sparing& sparing,
-                                       SourceLayout layout = SourceLayout::stored);
-
 /// Whether a name in the path or pattern is `.git` on any file system.
 bool names_git(std::string_view path);
 

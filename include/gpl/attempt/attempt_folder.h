@@ -45,13 +45,10 @@ struct CollectedMark {
   JobId job;
   TaskId task;
   Instant at;
-  // Of a run that no cluster knows, whose end is told nowhere else:
-  std::string outcome = {};             ///< "exited 3", "lost"
-  std::optional<Duration> uptime = {};  ///< of the machine by then (probe::count_uptime)
+  std::string outcome = {};  ///< only in a local run of an earlier release: "exited 3", "lost"
 };
 
-/// One attempt on disk: STATE/attempts/EPOCH.NUMBER.TASK of a peer's, STATE/jobs/JOB of a `gpl run`
-/// that no cluster knows.
+/// One attempt on disk: STATE/attempts/EPOCH.NUMBER.TASK of a peer's.
 ///
 ///   order           frames (keeper_journal.h, the first one's seed is 0): wire::encode of its
 ///                   AttemptOrder, and its AttemptTrace, as a Record; that again, with the time,
@@ -61,7 +58,6 @@ struct CollectedMark {
 ///   overlay/        the kernel's, where `work` is an upper layer and has only what was changed
 ///   bin/python      a link, where the job's Python is called python3 alone
 ///   project         a link to the path at which the job saw its project, unless that is in `work`
-///   layout          of a local run: a link to JobLayout::directory, until `work` is removed
 ///   staged          written when `work` is whole: what changed there later, the command has made
 ///   stdout, stderr  what it wrote: a byte's place in the file is its place in the stream
 ///   skipped         what of that was given up (kept_output.h)
@@ -131,9 +127,7 @@ class AttemptFolder {
   void close_order() { order_.reset(); }
   /// Code::not_found, or Code::invalid for one that was not written to its end.
   Result<AttemptOrder> read_order() const;
-  /// Records the result of `make_directory` in a link, which a power loss cannot empty.
-  Status write_layout() const;
-  /// That of the order, or else what `write_layout` has recorded.
+  /// That of the order, or else the link `layout` of an earlier release.
   JobLayout read_layout() const;
   /// What is not known is empty.
   AttemptTrace read_trace() const;

@@ -101,7 +101,6 @@ struct AttemptSite {
     posix::Timer expiry;
   } call_view = {};
   WriteSignals* write_signals = nullptr;  ///< of a keeper
-  bool is_keeper = false;                 ///< false in a local run
   std::function<void()> wants_last_room =
       {};  ///< the disk does not take what an attempt wrote last
   /// Of the latest placings, with the Python environment that was chosen.
@@ -119,14 +118,10 @@ struct AttemptSite {
   /// See HeldAttempts::kill_at. Empty: no attempt has a lease.
   std::function<std::optional<Moment>(const Fence&)> kill_at = {};
   std::map<std::string, std::weak_ptr<JobCache>> caches = {};  ///< see JobCache::open
-  /// In a local run, the holds that `may_begin` saw. One that ends later still counts for this try,
-  /// because its card may have broken.
-  std::vector<DeviceHold> seen_holds = {};
 };
 
 /// One attempt from its order to its end: prepared, waiting for its devices, running, its output
-/// taken to the end. Where its input comes from and its output goes is said by who derives from it:
-/// a keeper's attempt, or the one of a `gpl run` whose keeper is this very process.
+/// taken to the end. A derived class supplies its input and takes its output.
 class AttemptRun {
  public:
   /// `temp_folder` is written down with the order, and is yet to be made. Without a `runner` it has
@@ -225,6 +220,8 @@ class AttemptRun {
   Duration grace_period() const;
   /// Once no process is left. Unset if they all could finish what they were writing.
   const std::optional<Interruption>& interruption() const;
+  /// Replaces an exit code of 0 with 125.
+  void fail_if_successful();
   /// Returns AllGone::kill_notice, once. The job's user should see it.
   std::string take_kill_notice() { return std::exchange(kill_notice_, {}); }
   const ResourceLimits& limits() const { return limits_; }

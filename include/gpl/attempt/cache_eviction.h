@@ -29,8 +29,4 @@ struct CacheLimits {
 Status trim_caches(const std::string& state_directory, const CacheLimits& limits,
                    const std::function<bool()>& should_stop = {});
 
-/// For local runs: applies the routine limits, unless a run has done so within an hour.
-Status trim_caches_if_due(const std::string& state_directory,
-                          std::optional<std::uint64_t> max_bytes);
-
 }  // namespace gpl::attempt

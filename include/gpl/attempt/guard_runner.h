@@ -65,6 +65,7 @@ struct Launch {
   std::vector<std::string> required_programs = {};  ///< which must pass a probe::ProgramCheck
   std::vector<std::string> activation = {};         ///< for probe::activate_pixi
   std::vector<std::string> thin_environment = {};   ///< for enter_thin_environment
+  std::string guard_socket = {};                    ///< of the CallerGuard that forks its guard
   // For a command with an account:
   std::shared_ptr<JobNamespace> space = {};  ///< in which the guard runs
   std::vector<posix::JobMount> mounts = {};  ///< that the attempt has there, `work` first
@@ -100,6 +101,11 @@ struct AllGone {
   int survivors = 0;
   /// Names the processes that outlived the command and were killed; empty if there were none.
   std::string kill_notice = {};
+  bool has_lost_work = false;  ///< by that kill, although the command has succeeded
+};
+/// The command has exited, and the guard waits for processes that are still working.
+struct AwaitsLeftovers {
+  std::string notice;
 };
 /// The guard was killed from outside. Everything that it had started has been ended, but for
 /// `survivors`.
@@ -111,7 +117,7 @@ struct GuardLost {
 struct LeaseExpired {};
 
 using RunnerEvent = std::variant<Started, SpawnFailed, FirstProcessEnded, AllGone, GuardLost,
-                                 LimitExceeded, LeaseExpired, RequeueRequest>;
+                                 LimitExceeded, LeaseExpired, RequeueRequest, AwaitsLeftovers>;
 
 /// Runs one attempt: start, signal, end, events. Each call returns at once.
 ///
@@ -228,6 +234,7 @@ struct GuardLink {
   std::uint32_t returned = 0;  ///< that it has given back, the latest
   /// If set, the guard is a child of the root helper, which ends what a killed guard leaves.
   std::shared_ptr<JobNamespace> space = {};
+  bool is_callers = false;  ///< the guard is a child of a CallerGuard, which does the same
 };
 
 /// The Runner that has a guard, a forked process. The calling process must be single-threaded and
@@ -255,6 +262,7 @@ class GuardRunner : public Runner {
 
  private:
   Status start_isolated(const Launch& launch);
+  Status start_at_caller(const Launch& launch);
   void take(const GuardReport& report, std::vector<RunnerEvent>& events);
   void sweep_after_loss(std::vector<RunnerEvent>& events);
   void settle(bool guard_stays);

@@ -10,8 +10,6 @@ namespace gpl::bridge {
 
 /// Reports the state of a call, and its serialized answer if it has one. Does not wait for the job.
 Result<std::string> query_call_result(client::Session& session, JobId id);
-/// The same for a spawned call that `gpl leave` has kept as a local run.
-std::string query_local_result(const std::string& state_directory, JobId run);
 
 /// Reports whether the value that a call has stored as an output file can be downloaded.
 Result<std::string> locate_call_value(client::Session& session, JobId id);

@@ -29,6 +29,9 @@ inline constexpr OptionRow peers_row = {
     "connect through these peers, or through ssh://[USER@]HOST (default: $GPL_PEERS, or else "
     "the local worker or a peer found on the network)"};
 
+inline constexpr OptionRow local_row = {"local", OptionRow::Kind::flag, "", "Connection:",
+                                        "use the private queue of this machine, not a cluster"};
+
 /// The row of `--everyone`, for the tables of commands that take JOB words.
 inline constexpr OptionRow everyone_row = {"everyone", OptionRow::Kind::flag, "", "Options:",
                                            "make 'last' and 'all' include other users' jobs"};
@@ -36,9 +39,6 @@ inline constexpr OptionRow everyone_row = {"everyone", OptionRow::Kind::flag, ""
 /// The usage error of a command that was given no JOB.
 inline constexpr const char* missing_job_message =
     "missing JOB: a number, a name, 'last' or 'all'. Run 'gpl status' to list jobs";
-
-/// Follows the name of an option that was used without a cluster or a private queue.
-std::string format_needs_cluster(const ParsedOptions& options);
 
 /// probe::user_folders(). When this machine has another name or id than before, it says so once.
 Result<config::Folders> own_folders();

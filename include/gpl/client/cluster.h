@@ -11,11 +11,16 @@
 namespace gpl::client {
 
 /// Whether a command uses the private queue if there is no cluster.
-enum class QueueUse { never, if_present, create };
+enum class QueueUse {
+  never,
+  if_present,
+  create,    ///< for work that outlives the command
+  attached,  ///< for work that the command waits for. It may get a child peer
+};
 
 /// How the user named a cluster on the command line.
 struct ClusterChoice {
-  bool local = false;  ///< --local: the embedded peer, whatever else there is
+  bool local = false;  ///< --local: the private queue, whatever else there is
   std::string peers;   ///< --peers, or GPL_PEERS; empty: not named
   /// Only the peer of this machine is meant: no other one will do.
   bool only_here = false;
@@ -26,9 +31,11 @@ struct ClusterChoice {
   /// If no peers are named, those of the current directory's project apply.
   bool uses_project = false;
   QueueUse queue = QueueUse::never;
+  /// Attached work in the private queue ignores the limits that gpl.toml sets on lending.
+  bool is_plain = false;
 };
 
-/// A session with a peer; null: there is no cluster, and the embedded peer is to do it. In order:
+/// A session with a peer; null if there is none, and `choice.queue` creates none. In order:
 /// --local; the peers that were named; the system worker, if probe::uses_system_worker; the socket
 /// in the user's state folder; where there is a cluster key, `peers` of gpl.toml, then those that
 /// announce themselves on the local network. Without a key and a peer on this machine this costs a

@@ -8,18 +8,17 @@
 #include <vector>
 
 #include "gpl/client/job_choice.h"
-#include "gpl/client/run_folders.h"
 #include "gpl/client/session.h"
 #include "gpl/core/grid.h"
 
 namespace gpl::client {
 
-/// A job, a task or a local run.
+/// A job or a task.
 struct ComparedRun {
   std::shared_ptr<const wire::JobSummary> job;  ///< has a description
   wire::TaskRow row = {};
   bool is_task = false;
-  bool is_local = false;
+  bool is_local = false;     ///< the user has named the private queue
   GridValues values = {};    ///< of its grid, or its line of --each-line
   std::string warning = {};  ///< why values are missing
 
@@ -70,12 +69,5 @@ class RunCollector {
   std::size_t open_pages_ = 0;
   std::vector<Asked> requests_;
 };
-
-/// Reads the file of a local run that the pattern matches (blocking).
-wire::TaskMetrics read_local_metrics(const KeptRun& run, const std::string& pattern);
-
-/// Reads a local run's description and, unless the pattern is empty, its metrics (blocking).
-ComparedRun read_local_run(const RunFolders& folders, const KeptRun& run,
-                           const std::string& metrics);
 
 }  // namespace gpl::client

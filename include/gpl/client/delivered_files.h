@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "gpl/artifact/entry.h"
-#include "gpl/core/id.h"
 
 namespace gpl::client {
 
@@ -13,9 +12,6 @@ namespace gpl::client {
 /// room for the last two million, and is not synced: without it, files count as the user's own.
 void record_delivered(const std::string& target, const std::vector<artifact::Entry>& files,
                       bool are_unfinished = false);
-
-/// Remembers in the same record that a local run has received these files, as they were staged.
-void record_received(JobId run, const std::vector<artifact::Entry>& staged);
 
 /// Remembers that these delivered files are a job's versions of the user's own.
 void record_users_data(const std::vector<std::string>& paths);
@@ -27,7 +23,6 @@ class DeliveredFiles {
   /// Whether it came from an array task that had not succeeded.
   bool is_unfinished(const artifact::Entry& file) { return has(file, "-") && !has(file, ""); }
   bool has_users_data(const artifact::Entry& file) { return has(file, "U"); }
-  bool was_received(JobId run, const artifact::Entry& file);
 
  private:
   bool has(const artifact::Entry& file, const std::string& kind);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <functional>
 #include <map>
 #include <optional>
@@ -10,7 +11,6 @@
 #include "gpl/client/call_values.h"
 #include "gpl/client/submission.h"
 #include "gpl/client/value_spool.h"
-#include "gpl/config/configuration.h"
 
 namespace gpl::client {
 
@@ -37,6 +37,7 @@ struct CallList {
   /// The directory for large return values: see ValueSpool.
   std::string segments = {};
   bool is_in_burst = false;  ///< see wire::SubmitJob
+  bool is_alone = false;     ///< see Requirement::is_lone_call
 };
 
 /// Explains why a task with this outcome has left a call without an answer.
@@ -51,8 +52,7 @@ class FunctionCalls {
     /// `data`: the runner's; of one that is lost, why.
     std::function<void(std::size_t call, Answer, std::string_view data)> answer;
     std::function<void(std::string_view)> printed;
-    std::function<void(JobId)> taken =
-        {};  ///< the log has it; without a cluster 0, once its files are copied
+    std::function<void(JobId)> taken = {};  ///< the log has it
     std::function<void()> due = {};         ///< `is_due` has become true
     std::function<bool()> of_waiting = {};  ///< whether it is said what the job waits for
     /// Returns a line to print after that, or "". If it has one, the wait is reported early.
@@ -68,12 +68,10 @@ class FunctionCalls {
   FunctionCalls(SubmissionRequest request, CallList calls, Told told, const Voice& voice);
   ~FunctionCalls();
 
-  /// Without a cluster: all of it, one call after the other.
-  Status run_here(const config::Configuration& configuration, const std::string& state_folder);
-
   /// Requires a request of PreparedCalls. Returns once the arguments are with the peer; answers are
   /// told from the loop. `session` and `values` outlive it.
   Status submit(Session& session, CallValues& values);
+  bool is_answered() const { return !std::ranges::contains(answered_, false); }
   /// Its job has ended: `go_on` is due, from outside of the loop.
   bool is_due() const;
   /// Whether all calls have been told of. After an error the rest are not.
@@ -109,7 +107,7 @@ class FunctionCalls {
   enum class Sources { unchecked, checking, unchanged, replaced };
   using StreamName = std::tuple<TaskId, AttemptId, wire::OutputStream>;
 
-  Result<JobDescription> plan(bool as_one_task);
+  Result<JobDescription> plan();
   Status add_arguments(JobDescription& job);
   void upload_again();
   void report_if_due();

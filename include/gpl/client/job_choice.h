@@ -43,6 +43,9 @@ std::uint64_t count_to_run_again(const wire::JobSummary& job);
 /// Whether a word for jobs is taken for their --name, or a pattern of such.
 bool is_job_name(const std::string& word);
 
+/// Whether it selects jobs of the private queue, as "L3" and "L1-L4" do.
+bool names_private_jobs(const std::string& word);
+
 /// One selector for all of them, which ascend: "3-5,9,14.17".
 std::string selector_of(const std::vector<ChosenJob>& jobs);
 /// The selector of the job or tasks that produce an input.
@@ -69,13 +72,7 @@ struct JobScope {
   bool records = false;  ///< with `details`: also packages and GPUs, for provenance.h
   /// For destructive commands: a name that several ended jobs share does not mean the newest.
   bool needs_unique_name = false;
-  /// What to do if `last` or a name means a job of the private queue, but a local run is newer.
-  enum class OnLaterRun { warn, refuse, ignore };
-  OnLaterRun on_later_run = OnLaterRun::warn;
 };
-
-/// Applies JobScope::on_later_run to the job that `word` has selected.
-Status check_later_run(Session& session, const std::string& word, JobId job, const JobScope& scope);
 
 /// The questions for a selector. A number names a job whosever it is.
 std::vector<wire::JobQuery> queries_of(const JobSelector& selector, const JobScope& scope);

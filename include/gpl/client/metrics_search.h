@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "gpl/client/job_choice.h"
-#include "gpl/client/run_folders.h"
 #include "gpl/client/session.h"
 
 namespace gpl::client {
@@ -38,8 +37,5 @@ class MetricsFileSearch {
   std::vector<std::string> found_;
   std::vector<Asked> requests_;
 };
-
-/// The same for a local run (blocking).
-std::vector<std::string> find_metrics_files(const KeptRun& run);
 
 }  // namespace gpl::client

@@ -33,12 +33,21 @@ struct Attachment {
   bool has_checkpoint = false;
   bool expects_task_outputs = false;       ///< each task is meant to write a declared file
   bool cancels_on_interrupt = false;       ///< instead of passing SIGINT and SIGTERM to the job
+  bool ends_with_client = false;           ///< it cannot be detached, and SIGHUP cancels it
   bool is_own = true;                      ///< this user chose its --out patterns
   std::vector<std::string> typed_outputs;  ///< see SubmissionRequest
+  bool is_local = false;                   ///< the user has chosen the private queue with --local
 
+  /// The word by which other commands find the job.
+  std::string word_for(JobId job) const {
+    return (is_local ? "L" : "") + std::to_string(job.value);
+  }
   /// Else nobody follows what it writes: only its end is waited for.
   bool takes_output() const { return !shows_progress || !targets.task_folder.empty(); }
 };
+
+/// Whether standard input is a file, pipe or socket that is not known to be at its end.
+bool may_have_input();
 
 /// Submits the job and stays with it to its end: carries its output, input and signals, then its
 /// results, and says what a person must know. An Error when it was never submitted, or the peer has
@@ -47,7 +56,7 @@ struct Attachment {
 ///
 /// SIGINT and SIGTERM go to the job; while it waits they cancel it. A second SIGINT cancels it, and
 /// leaves once it has ended, or after 15 s. What the cluster does not answer is insisted on. SIGHUP
-/// and SIGQUIT leave, and the job goes on.
+/// and SIGQUIT leave, and the job goes on, unless it `ends_with_client`.
 Result<RunReport> run_on_peer(Session& session, Submission& submission,
                               const Attachment& attachment, const Voice& voice);
 

@@ -127,6 +127,10 @@ class Session {
   /// Set if the session runs through ssh. No other peer can be reached then.
   const std::optional<SshHost>& ssh() const { return place_.ssh; }
   bool is_private_queue() const { return static_cast<bool>(place_.start_peer); }
+  /// Whether the peer is a private one that ends with its client.
+  bool is_child_peer() const { return place_.is_child_peer; }
+  /// Requires `is_private_queue`.
+  const std::string& queue_directory() const { return place_.queue_directory; }
   /// Names the job in what is said while the peer is away.
   void set_job(JobId job) { job_ = job; }
   /// Never gives up reconnecting from now on.

@@ -44,14 +44,13 @@ struct SubmissionRequest {  // NOLINT(clang-analyzer-optin.performance.Padding):
       git_folder;  ///< where artifact::GitCopy keeps what it has made; "": the job gets none
   std::optional<probe::LocalPython> python;  ///< of job.requirement.python
   std::optional<ToolEnvironment> tools;      ///< becomes job.requirement.tools if it is uploaded
-  std::string conda_prefix;        ///< the active environment of a local run that has no `python`
   bool python_is_settled = false;  ///< job.requirement has all of it, from a job just before
   std::vector<DataWish> modules;   ///< Python modules and packages from outside `source`
   std::vector<std::string> locked_packages;  ///< the directories of a lock file's local packages
   std::optional<net::PeerAddress> forward;   ///< the local address of --forward
   /// The command line up to its --, without --environment. Empty if it cannot be repeated that way.
   std::vector<std::string> invocation;
-  bool follows_links = false;              ///< when a local run delivers its --out files
+  bool follows_links = false;              ///< when a call delivers its --out files
   std::vector<std::string> typed_outputs;  ///< the --out patterns that are not defaults
   /// For each dependency on job 0, in order: a name, a glob of names, or "last".
   std::vector<std::string> after_names;

@@ -9,7 +9,7 @@
 #include "gpl/core/job.h"
 
 /// The parts of a worker's environment that affect its jobs: the cards that it may use, and the
-/// variables that it passes on. In a local run, the calling process is the worker.
+/// variables that it passes on.
 namespace gpl::config {
 
 /// Returns this process's CUDA_VISIBLE_DEVICES, or "" if it is unset. Also returns "" inside a gpl

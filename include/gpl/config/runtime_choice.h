@@ -7,7 +7,7 @@
 
 namespace gpl::config {
 
-enum class RuntimeUser { local_run, worker, system_worker };
+enum class RuntimeUser { private_queue, worker, system_worker };
 
 /// The installed container runtimes, divided by whether the settings allow them.
 struct RuntimeChoice {

@@ -176,6 +176,7 @@ struct JobRecord {
   Added<std::map<std::uint32_t, std::string>> program_builds = {};
   Added<Boxed<JobOversight>> oversight = {};
   Added<JobRules> rules = {};
+  Added<std::uint64_t> import_offset = {};  ///< is added to the assignments of a command::Import
 
   /// Without rows, the state cannot say who holds the results of an ephemeral worker.
   bool may_run_on_ephemeral() const { return !rules->has_no_rows; }

@@ -16,6 +16,7 @@
 #include "gpl/core/pool.h"
 #include "gpl/core/quota.h"
 #include "gpl/core/roster.h"
+#include "gpl/core/run_record.h"
 #include "gpl/core/time.h"
 
 /// What the replicated log holds. Every command carries its time: the state machine has no clock.
@@ -53,7 +54,7 @@ struct Submit {
   std::vector<Placing> placings;
   Instant at;
   Added<std::string> packages = {};  ///< PackageRecord::list, if the state lacks it
-  /// The job gets at least this number, because local runs have taken the lower ones.
+  /// The job gets at least this number, because others have taken the lower ones.
   Added<JobId> lowest_id = {};
   friend bool operator==(const Submit&, const Submit&) = default;
 };
@@ -438,6 +439,45 @@ struct Evict {
   friend bool operator==(const Evict&, const Evict&) = default;
 };
 
+/// Adds a job that has ended outside this cluster, and whose results the submitter's peer holds.
+/// Refused with Code::busy if the number is taken. Assignments are numbered from 1 to
+/// `assignment_count` here, and the state issues that many new numbers.
+///
+/// A large job takes several commands with one request. Of the later ones, only `at`, `ended`,
+/// `stored` and `checkpoints` count. The job is held until all of its tasks have ended.
+struct Import {
+  static constexpr std::uint64_t max_assignments = std::uint64_t{1} << 32U;
+  /// The tree of a job whose source was not kept. No store has it.
+  static ContentId lost_tree() { return ContentId(32, '\0'); }
+  struct Ended {
+    TaskRange tasks;
+    Outcome outcome;
+    friend bool operator==(const Ended&, const Ended&) = default;
+  };
+  /// Becomes a StoredTasks row.
+  struct Stored {
+    TaskRange tasks;
+    AttemptId assignment;
+    TaskResults results;
+    std::uint32_t setup = 0;
+    friend bool operator==(const Stored&, const Stored&) = default;
+  };
+  RequestId request;
+  Submitter submitter;
+  JobId id;
+  JobDescription job;  ///< neither a service, nor with dependencies
+  Instant submitted_at;
+  std::optional<Instant> started_at;
+  Instant at;  ///< when the job ended
+  std::vector<Ended> ended;
+  std::uint64_t assignment_count = 0;
+  std::vector<Stored> stored;
+  std::vector<Checkpoint> checkpoints;
+  std::vector<AttemptSetup> setups;
+  std::string packages;  ///< PackageRecord::list
+  friend bool operator==(const Import&, const Import&) = default;
+};
+
 }  // namespace gpl::command
 
 namespace gpl {
@@ -456,7 +496,7 @@ struct Commands
           command::ChangeRoster, command::RecordAction, command::ChangePool, command::PlaceAhead,
           command::SetGpuIdleness, command::SetHistoryLimits, command::Requeue, command::BeginJobs,
           command::FreeResources, command::AddGpuTime, command::RepeatSubmit, command::RecallCalls,
-          command::ChangeRules, command::Evict> {};
+          command::ChangeRules, command::Evict, command::Import> {};
 using Command = OneOf<Commands>;
 
 /// "submit", "place gang", ...

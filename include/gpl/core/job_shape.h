@@ -76,6 +76,8 @@ struct Gang {
   Added<bool> detects_newer_launchers = {};
   /// `start_timeout` is the default, and starts again while a node is receiving files.
   Added<bool> extends_start_timeout = {};
+  /// A script's torchrun joins the nodes, and nodes that form separate worlds fail the job.
+  Added<bool> is_one_world = {};
   friend bool operator==(const Gang&, const Gang&) = default;
 };
 static_assert(Gang::most_of_any == node_ids_per_task);

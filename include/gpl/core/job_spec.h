@@ -163,6 +163,17 @@ struct JobLayout {
   friend bool operator==(const JobLayout&, const JobLayout&) = default;
 };
 
+/// What a job takes from the process that submits it. See docs/internals/variables.md.
+struct CallerState {
+  std::string variables = {};              ///< in the form of packed_environment.h
+  std::vector<std::string> withheld = {};  ///< the names of the credentials that were left out
+  /// The programs of active environments that the job does not get, in the same form. A name is a
+  /// directory, and its value lists programs in it, separated by slashes.
+  std::string unsent_programs = {};
+  std::string accelerate_config = {};  ///< the file that `accelerate config` wrote
+  friend bool operator==(const CallerState&, const CallerState&) = default;
+};
+
 /// What a submitter asks for: the options of `gpl run`, and the keys of a job file. All strings are
 /// bytes as the submitter gave them.
 struct JobSpec {  // NOLINT(clang-analyzer-optin.performance.Padding): the order is the format
@@ -196,7 +207,7 @@ struct JobSpec {  // NOLINT(clang-analyzer-optin.performance.Padding): the order
   Added<CallFormat> call_format = {};       ///< requires `calls`
   Added<Boxed<StopOptions>> stop = {};
   /// The values of `env` and `calls`, which are then empty, encrypted to a LogKey. The peer that
-  /// admits the job sets it. Clients and keepers never see it.
+  /// admits a call sets it. Clients and keepers never see it.
   Added<std::string> sealed = {};
   /// A development session: it runs an sshd on its `port`, and `command` is only for listings.
   Added<bool> is_session = {};
@@ -208,8 +219,17 @@ struct JobSpec {  // NOLINT(clang-analyzer-optin.performance.Padding): the order
   Added<Boxed<JobLayout>> layout = {};
   Added<bool> omits_project_files = {};        ///< --no-project-files, for a later selection
   Added<std::vector<std::string>> needs = {};  ///< names on the job's PATH, or absolute paths
+  Added<Boxed<CallerState>> caller = {};       ///< only in memory and in messages
+  /// The tree that holds `caller` and the private values of `env`, encrypted. The peer that admits
+  /// the job moves them there. It is empty wherever they have been restored.
+  Added<std::string> variables_tree = {};
+  /// The client forwards its standard input as with `pass_stdin`. The job may never read it, so it
+  /// is scheduled and restarted like a job without input.
+  Added<bool> offers_stdin = {};
   friend bool operator==(const JobSpec&, const JobSpec&) = default;
 };
+
+inline bool takes_stdin(const JobSpec& spec) { return spec.pass_stdin || *spec.offers_stdin; }
 
 /// For a job without a layout, the directory is empty.
 inline const JobLayout& layout_of(const JobSpec& spec) {

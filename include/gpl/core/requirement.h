@@ -136,8 +136,14 @@ struct Requirement {
   Added<Boxed<FrameworkBuild>> gpu_code = {};
   Added<Boxed<ToolEnvironment>> tools = {};
   Added<Boxed<SubmittingShell>> shell = {};
+  /// Names the socket at which the client of a plain run offers a guard; 0: the keeper forks one.
+  /// Such a job reserves only the CPUs that it requests, and gets no overlay.
+  Added<std::uint64_t> guard_id = {};
+  /// An actor, a stream or a program's only call in a private queue. It needs no default CPU.
+  Added<bool> is_lone_call = {};
 
   const Platform* needed_platform() const { return *platform ? platform->get() : built_for->get(); }
+  bool reserves_default_cpu() const { return *guard_id == 0 && !*is_lone_call; }
   bool wants_environment() const { return !frameworks.empty() || !environment.empty(); }
   friend bool operator==(const Requirement&, const Requirement&) = default;
 };

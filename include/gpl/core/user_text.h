@@ -26,7 +26,4 @@ bool is_blank_line(std::string_view line);
 /// Whether a shell accepts this as the name of a variable.
 bool is_variable_name(std::string_view name);
 
-/// Whether a variable's name suggests a password or a token.
-bool looks_secret(std::string_view name);
-
 }  // namespace gpl

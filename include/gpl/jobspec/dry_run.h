@@ -8,7 +8,7 @@ namespace gpl::jobspec {
 /// The output of --dry-run: the files that would be uploaded or left out, the origins of the
 /// options, and the skipped defaults. `table` has the command's options. `session` is null without
 /// a cluster.
-Result<std::string> dry_run_text(client::Session* session, std::span<const cli::OptionRow> table,
+Result<std::string> dry_run_text(client::Session& session, std::span<const cli::OptionRow> table,
                                  const JobRequest& asked, const Surroundings& around,
                                  const client::Voice& voice);
 

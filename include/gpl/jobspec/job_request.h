@@ -61,8 +61,7 @@ struct JobRequest {
   bool skips_all_tasks = false;
 };
 
-/// Like `check_kind`, but ignores options that a local run drops if they are project defaults. A
-/// submission checks those later.
+/// Like `check_kind`, but ignores `checkpoint` and `preemptible`, which a submission checks later.
 Status check_request_kind(const JobDescription& job);
 
 /// The part of `read_job` that prints nothing. If an error concerns one option's value, `faulty`
@@ -90,16 +89,11 @@ Result<JobRequest> read_job_request(const std::string& command,
                                     std::span<const cli::OptionRow> table,
                                     const cli::ParsedOptions& given);
 
-/// The first thing asked for that makes no sense without a cluster, as a person wrote it
-/// ("--retries"); "" when there is none.
-std::string needing_cluster(const JobRequest& asked);
-/// Whether the job uses the private queue if there is no cluster. A project's defaults do not
-/// count.
-client::QueueUse queue_use_of(const JobRequest& asked);
-/// The same for the options of `gpl call` or `gpl map`, without reading any file that they name.
-client::QueueUse queue_use_of(const cli::ParsedOptions& options);
-/// The names of the options that need a queue.
-std::vector<std::string> queue_options();
+/// Whether it is a single job, and the user has given no option that concerns queueing. In the
+/// private queue, such a job behaves like a child of `gpl run`. A project's defaults do not count.
+bool is_plain_run(const JobRequest& asked);
+/// Whether it depends on a job or a service.
+bool refers_to_queue(const JobRequest& asked);
 
 /// What the job is to whoever runs it, with the secrets' values, from the environment here.
 /// Code::invalid for a secret that is not set.
@@ -115,13 +109,9 @@ struct SubmittedJob {
 Result<SubmittedJob> submit_request(const JobRequest& asked, const client::Voice& voice);
 
 /// Reads the options of a function's calls, with the project's defaults.
-Result<JobRequest> read_function_job(const cli::ParsedOptions& options, bool has_cluster);
+Result<JobRequest> read_function_job(const cli::ParsedOptions& options);
 /// The job of a function's calls, but for those and its Python: `options.rest` is what listings
 /// show.
 Result<client::SubmissionRequest> function_request(const cli::ParsedOptions& options,
-                                                   const Surroundings& around, bool has_cluster);
-/// Puts the variables here that the configuration forwards before those that were asked for, for a
-/// peer, which does not have them.
-void forward_variables(JobSpec& spec, const config::Configuration& configuration);
-
+                                                   const Surroundings& around);
 }  // namespace gpl::jobspec

@@ -39,11 +39,7 @@ struct SkippedDefault {
 };
 /// `origins` are those of a job that the command with the options `table` has read.
 std::vector<SkippedDefault> skipped_defaults(std::span<const cli::OptionRow> table,
-                                             const std::vector<OptionOrigin>& origins,
-                                             bool is_local);
-
-/// For a local run: removes the defaults that only concern the queue, such as `retries`.
-void drop_queue_defaults(JobRequest& request);
+                                             const std::vector<OptionOrigin>& origins);
 
 /// Allows the current settings and uploads of the project, and prints those that needed it.
 Status trust_project(const client::Voice& voice);

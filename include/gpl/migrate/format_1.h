@@ -6,7 +6,7 @@
 #include "gpl/core/result.h"
 
 /// Converts what release 78f5371 stored (format 1) to the current format. No other layer knows
-/// format 1. Both functions block, and both may be interrupted at any point, also by SIGKILL or a
+/// format 1. The functions block, and may be interrupted at any point, also by SIGKILL or a
 /// power failure: the next call starts again or continues.
 namespace gpl::migrate {
 
@@ -30,9 +30,5 @@ std::string upgrade_advice(const std::string& state_directory);
 /// Whether a keeper runs there whose running jobs would make `migrate_peer` fail. Disturbs neither
 /// that keeper nor its peer.
 bool has_uncontrollable_keeper(const std::string& state_directory);
-
-/// Migrates the history of runs without a cluster, STATE/jobs. Runs in progress are left alone. A
-/// run that cannot be migrated is reported and tried again by the next call.
-void migrate_local_runs(const std::string& state_directory, const Report& report);
 
 }  // namespace gpl::migrate

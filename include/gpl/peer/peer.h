@@ -7,7 +7,6 @@
 #include <string>
 #include <vector>
 
-#include "gpl/attempt/salvaged_job.h"
 #include "gpl/auth/key.h"
 #include "gpl/config/configuration.h"
 #include "gpl/core/ephemeral_life.h"
@@ -24,8 +23,8 @@ namespace gpl::peer {
 /// A private queue opens no port, and stops its loop when it has had no job and no client.
 struct PrivateQueueOptions {
   Duration idle_time;
-  /// See RunFolders::reserve_for_queue.
-  std::function<Result<JobId>(JobId)> reserve_job_number;
+  std::string user_state_directory;  ///< has the counter of job numbers, and the jobs to import
+  bool imports_jobs = false;
 };
 
 struct PeerOptions {
@@ -46,7 +45,6 @@ struct PeerOptions {
   /// A line, without its end: of what went wrong, or what happened.
   enum class Matter { trouble, event };
   std::function<void(Matter, const std::string&)> log;
-  attempt::LocalRunWriter write_local_runs;  ///< for `gpl leave`; called on another thread
 };
 
 /// A machine's peer: the loop's parts brought together. It feeds what clients, the keeper and time

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <span>
 #include <string_view>
 #include <utility>
 
@@ -40,6 +41,13 @@ struct Pipe {
 
 /// A pipe whose ends are closed on exec.
 Result<Pipe> make_pipe();
+
+/// The number of bytes that wait in a pipe or socket.
+std::size_t unread_bytes(int descriptor);
+
+/// Like a non-blocking read(2), but leaves the bytes in the pipe. Tries to enlarge the pipe to
+/// `capacity_bytes`. Fails with ENOSYS outside Linux.
+ssize_t peek_pipe(int pipe, std::span<char> buffer, int capacity_bytes);
 
 /// An empty file without a name: in memory on Linux, and in the temporary directory elsewhere. It
 /// is closed on exec. Invalid on failure, with errno set.

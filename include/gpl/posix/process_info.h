@@ -60,6 +60,10 @@ std::uint64_t mapped_file_bytes(pid_t pid);
 /// One line for each mapping, which ends with the path of its file. Only Linux reports them.
 std::string memory_map_of(pid_t pid);
 
+/// Whether the process has the namespaces and the CPU affinity of this one. True if the system
+/// cannot tell.
+bool shares_surroundings(pid_t pid);
+
 /// Whether the process has installed a handler for the signal.
 bool handles_signal(pid_t pid, int number);
 

@@ -8,15 +8,15 @@
 /// Starts and ends the peer of the private queue. See docs/internals/private-queue.md.
 namespace gpl::startup {
 
-enum class QueueStart {
-  resume,   ///< only if the queue exists
-  create,   ///< also if it does not
-  replace,  ///< stop a running peer first
-};
-
-/// Runs `gpl __service queue`, and returns its exit code. It starts the peer in the background
-/// unless that is running, and then prints "started".
-int start_private_peer(QueueStart start);
+/// Runs `gpl __service queue STEP`, and returns its exit code. It starts a peer in the background
+/// unless one is running, and then prints "started". The steps are:
+///
+///   resume [brief]   only if the queue exists. A brief peer exits as soon as it is idle
+///   create [brief]   also if it does not
+///   replace          stops a running peer first
+///   child NAME       a child peer in STATE/scratch/NAME, which stops at EOF on standard input
+///   whole-child NAME the same, without the limits that gpl.toml sets on lending
+int run_queue_step(std::string_view step);
 
 /// Held by whoever starts, converts, moves or deletes the queue. Waits up to 30 seconds.
 Result<posix::Fd> lock_private_queue(const std::string& state_directory);

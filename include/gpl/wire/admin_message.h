@@ -59,6 +59,12 @@ struct ChangeRules {
 struct HandingOver {
   std::uint64_t items = 0;        ///< that other peers still have to copy
   std::vector<std::string> lost;  ///< what they could not copy, and is deleted next
+  struct Kept {
+    JobId id;  ///< in the private queue
+    std::string label;
+    bool has_value = false;  ///< of a spawned call
+  };
+  std::vector<Kept> kept = {};
 };
 
 }  // namespace gpl::wire

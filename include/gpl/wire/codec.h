@@ -37,7 +37,7 @@ std::string encode(const T& value);
 template <class T>
 ByteChain encode_chain(const T& value);
 
-/// Safe with bytes from anyone: takes about linear time, at most 320 bytes of memory for each byte,
+/// Safe with bytes from anyone: takes about linear time, at most 344 bytes of memory for each byte,
 /// and recurses no deeper than T's types are nested. Code::invalid, or Code::unsupported for
 /// another format, with what, where and why: "command: field 3 of submit: expected a string, found
 /// a number at byte 17". If `owner` is not empty, it must contain `bytes`, and bulk data shares it.

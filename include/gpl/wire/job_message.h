@@ -57,7 +57,8 @@ struct RerunJob {
   Added<Boxed<std::vector<std::string>>> replaced_paths = {};
   Added<std::string> packages = {};  ///< as in SubmitJob
   Added<Boxed<SubmittingShell>> shell =
-      {};  ///< as in Requirement; it also applies with `description`
+      {};                                 ///< as in Requirement; it also applies with `description`
+  Added<Boxed<CallerState>> caller = {};  ///< for a job that has none stored
 };
 /// To the process group of a task that runs.
 struct SignalTask {
@@ -79,6 +80,7 @@ struct KeepCopy {
 struct AskSecrets {
   RequestId request;
   Added<bool> unseals = {};  ///< the response has one value instead: JobSpec::sealed, decrypted
+  Added<bool> wants_variables = {};  ///< likewise, for JobSpec::variables_tree
 };
 
 /// Answered with Done, or Refused.

@@ -34,8 +34,9 @@ struct Follow {
   bool attached = false;
   std::optional<std::uint64_t> last_bytes = {};  ///< of what each stream has by now: no more
   // Between peers:
-  Added<bool> confirms = {};  ///< requests Output::ends_attempt
-  Added<PeerId> ran_on = {};  ///< selects the attempts of this worker, originals or copies
+  Added<bool> confirms = {};   ///< requests Output::ends_attempt
+  Added<PeerId> ran_on = {};   ///< selects the attempts of this worker, originals or copies
+  Added<bool> is_caller = {};  ///< the job is a call that ends with this client
 };
 /// The client has handed on so many bytes of what was sent to it for this question: more may be
 /// sent. At most `follow_window_bytes` are on their way.

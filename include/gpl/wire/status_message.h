@@ -47,9 +47,9 @@ struct AskCluster {};
 /// Why a job waits, or would. Answered with Explained.
 struct AskExplanation {
   std::optional<JobId> job;
-  Requirement requirement;                           ///< without a job
-  Added<std::optional<Duration>> time_limit = {};    ///< without a job
-  Added<bool> estimates_start = {};                  ///< with a job: requests Explanation::start
+  Requirement requirement;                         ///< without a job
+  Added<std::optional<Duration>> time_limit = {};  ///< without a job
+  Added<bool> estimates_start = {};                ///< with a job: requests Explanation::start
   /// Without a job: whether it would be. If this is absent, rules and quotas' defaults are ignored.
   Added<std::optional<bool>> is_preemptible = {};
 };
@@ -128,10 +128,10 @@ struct PeerSummary {
   Instant up_at;
   int cpus_lent = 0;
   std::uint64_t memory_lent_bytes = 0;
-  std::string part;                          ///< in the consensus: leader, voter, learner; "" none
-  std::string address;                       ///< where the asked peer reaches it; "": it does not
-  Added<std::string> version = {};           ///< of its gpl; "": not known
-  Added<std::string> keeper_version = {};    ///< of its oldest keeper; "": not known
+  std::string part;                        ///< in the consensus: leader, voter, learner; "" none
+  std::string address;                     ///< where the asked peer reaches it; "": it does not
+  Added<std::string> version = {};         ///< of its gpl; "": not known
+  Added<std::string> keeper_version = {};  ///< of its oldest keeper; "": not known
   Added<bool> is_ephemeral = {};
 };
 inline bool is_reachable(const PeerSummary& peer) {
@@ -149,8 +149,8 @@ struct ClusterStatus {
   bool unprotected = false;            ///< two peers, and the second does not keep up with the log
   std::uint64_t submitted_lately = 0;  ///< jobs, in the last minute
   std::uint64_t ended_lately = 0;
-  std::uint64_t more_ended = 0;               ///< that are not listed
-  Added<std::uint64_t> single_copies = {};    ///< items that should have two holders and have one
+  std::uint64_t more_ended = 0;             ///< that are not listed
+  Added<std::uint64_t> single_copies = {};  ///< items that should have two holders and have one
   Added<bool> cannot_recover = {};  ///< the client may not run `gpl peers recover` on this peer
   Added<HistoryLimits> history = {};
   /// The peer has reached no leader since it started, so any job or peer may be missing here.
@@ -178,6 +178,7 @@ struct JobNotes {
   std::string unsaved = {};           ///< why its last checkpoint there was not saved
   Added<bool> stores_files = {};      ///< the peer has a manifest of the job's output files
   Added<std::vector<ReplicaHealth>> replicas = {};
+  Added<bool> has_caller = {};  ///< a client is connected there with Follow::is_caller
 };
 
 struct TaskReport {

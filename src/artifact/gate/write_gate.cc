@@ -374,19 +374,4 @@ Result<Delivered> WriteGate::pass(const std::string& from, const std::vector<Ent
   return delivered;
 }
 
-Result<Delivered> deliver_through_gate(const std::string& from, const std::vector<Entry>& entries,
-                                       const std::string& to, Handover handover,
-                                       const Sparing& sparing, SourceLayout layout) {
-  return deliver_by_level(entries, to, sparing, [&](const DeliveryLevel& part) {
-    const std::string name = stored_path(part.level, "");
-    std::string source = from;
-    if (part.level > 0)
-      source += "/" + (layout == SourceLayout::stored ? name : relative_path(name));
-    const auto write = [&](const std::vector<Entry>& admitted) {
-      return deliver(source, admitted, part.target, handover, part.sparing);
-    };
-    return WriteGate(part.target, part.sparing.gate).pass(source, part.entries, write);
-  });
-}
-
 }  // namespace gpl::artifact

@@ -11,6 +11,7 @@
 #include "artifact/tree/chunk_index.h"
 #include "gpl/artifact/file_hashes.h"
 #include "gpl/artifact/materialise.h"
+#include "gpl/artifact/sync_batch.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/job_files.h"
 
@@ -51,9 +52,8 @@ Status link_or_copy(int from_directory, const std::string& from, int to_director
   return copy_single_file(parent.get(), name, to_directory, to);
 }
 
-Status link_chunks(const StoreFolders& source, const Manifest& tree, const std::string& path) {
-  const auto store = StoreFolders::open(path);
-  if (!store.ok()) return store.error();
+static Status link_objects(const StoreFolders& source, const Manifest& tree,
+                           const StoreFolders& store, SyncBatch& linked_files) {
   std::set<std::string> objects;
   for (const TreeEntry& entry : tree.entries)
     for (const Digest& chunk : entry.chunks) {
@@ -61,16 +61,34 @@ Status link_chunks(const StoreFolders& source, const Manifest& tree, const std::
       objects.insert(place ? *place->object : raw_chunk_name(chunk));
     }
   const int from = source.objects.get();
-  const int to = store.value()->objects.get();
+  const int to = store.objects.get();
   for (const std::string& name : objects) {
+    if (::faccessat(to, name.c_str(), F_OK, 0) == 0) continue;
     const std::string data = is_file_object_name(name) ? FileObject::data_path(name) : name;
     Status linked = link_or_copy(from, data, to, data);
     // Unlike the data, the list can change while it has a second link.
     if (linked.ok() && is_file_object_name(name))
       linked = copy_single_file(from, name + "/list", to, name + "/list");
     if (!linked.ok()) return linked;
+    linked_files.add_file(store.path + "/objects", data);
+    if (is_file_object_name(name)) linked_files.add_file(store.path + "/objects", name + "/list");
   }
   return success();
+}
+
+Status link_chunks(const StoreFolders& source, const Manifest& tree, const std::string& path) {
+  const auto store = StoreFolders::open(path);
+  SyncBatch unused;
+  return store.ok() ? link_objects(source, tree, *store.value(), unused) : store.error();
+}
+
+Status ChunkStore::link_chunks_of(const ChunkStore& source, const Manifest& tree) const {
+  SyncBatch batch;
+  Status linked = success();
+  if (const Result<StoreLock> lock = StoreLock::shared(*folders_); lock.ok())
+    linked = link_objects(*source.folders_, tree, *folders_, batch);
+  folders_->index->forget();
+  return linked.ok() ? batch.sync() : linked;
 }
 
 }  // namespace gpl::artifact

@@ -83,7 +83,10 @@ Result<std::vector<posix::JobMount>> prepare_isolated_files(const AttemptOrder& 
 
   const Groundwork& python = groundwork_of(order, site);
   std::vector<std::string> helpers;  // command_of fills them
-  if (order.description.spec.calls || !python.uv_folder.empty())
+  const CallerState* caller = order.description.spec.caller->get();
+  const bool has_stand_ins =
+      caller != nullptr && !(caller->unsent_programs.empty() && caller->accelerate_config.empty());
+  if (order.description.spec.calls || !python.uv_folder.empty() || has_stand_ins)
     helpers.push_back(site.options.state_folder + "/python");
   if (python.is_python3_alone) helpers.push_back(folder.path() + "/bin");
   for (const std::string& path : helpers) {

@@ -195,8 +195,9 @@ bool Admission::prepare(const Fence& fence, const wire::to_keeper::Start& start)
 void Admission::ask_for_files(const KeptAttempt& run) {
   deps_.tell(wire::from_keeper::NeedsFiles{
       run.order().fence, run.order().job,
-      // SaveWatch could not reach the overlay of another account.
       deps_.site.loop.now() >= overlays_from_ &&
+          *run.order().description.requirement.guard_id == 0 &&
+          // SaveWatch could not reach the overlay of another account.
           !(run.mounts().isolation() != nullptr && run.order().description.checkpoint) &&
           !probe::needs_host_mounts(run.order().description.requirement, deps_.site.offer.host)});
 }

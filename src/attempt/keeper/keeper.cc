@@ -133,7 +133,6 @@ Keeper::Keeper(const KeeperOptions& options, KeeperBeginning beginning)
                   [this] { retiring_ = true; }}) {
   posix::raise_open_files();
   family_.keep_guards();
-  site_.is_keeper = true;
   if (write_signals_.is_available()) site_.write_signals = &write_signals_;
   site_.wants_last_room = [this] { spare_room_.give_last(); };
   site_.kill_at = [this](const Fence& fence) { return held_.kill_at(fence); };
@@ -280,13 +279,13 @@ void Keeper::step_attempts() {
       if (began) held_.started(fence, *run->started_at());
       if (!began || !run->over() || !others_follow) tell(news);
     }
+    // The client must know how much the job has read before it learns of the end.
+    const std::uint64_t taken = run->input().taken();
+    if (peer_ && taken > 0 && std::exchange(input_told_[fence], taken) != taken)
+      tell(wire::from_keeper::InputTaken{fence, taken});
     if (std::optional<Outcome> outcome = run->take_outcome()) {
       ends_.has_ended(run->order().job, fence, std::move(*outcome), others_follow);
       freed = fence.placing();
-    }
-    const std::uint64_t taken = run->input().taken();
-    if (peer_ && taken > 0 && std::exchange(input_told_[fence], taken) != taken) {
-      tell(wire::from_keeper::InputTaken{fence, taken});
     }
   }
 }
@@ -404,7 +403,7 @@ void Keeper::tell_all() {
                                     run->ended() ? 0 : run->pid()});
     if (run->health()) tell(wire::from_keeper::Probed{*run->health()});
     input_told_[fence] = run->input().taken();
-    if (order.description.spec.pass_stdin) {
+    if (takes_stdin(order.description.spec)) {
       tell(wire::from_keeper::InputTaken{fence, run->input().taken()});
     }
   }
@@ -559,7 +558,9 @@ void Keeper::put_input(const wire::to_keeper::Input& input) {
   } else {
     // Answered also when all of it was taken before: what told so may have gone with another peer.
     input_told_.erase(input.attempt);
-    if (input.offset > run->input().next() || (input.data.empty() && !input.end))
+    if (!run->order().description.spec.terminal)
+      tell(wire::from_keeper::InputTaken{input.attempt, run->input().taken()});
+    else if (input.offset > run->input().next() || (input.data.empty() && !input.end))
       tell(wire::from_keeper::InputTaken{input.attempt, run->input().next()});
     if (run->put_input(input)) return;
   }

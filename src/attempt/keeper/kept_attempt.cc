@@ -27,9 +27,6 @@ namespace gpl::attempt {
 namespace {
 
 constexpr Duration silent_wait = seconds(10);
-/// A job also closes its input when it exits. If the rest counted as taken then, the client could
-/// drop the beginning, which the next attempt needs.
-constexpr Duration discard_input_after = seconds(3);
 constexpr Duration exec_grace = milliseconds(300);
 /// An attempt that ends this soon after its first byte needs no output files.
 constexpr Duration hold_output_for = milliseconds(10);
@@ -63,7 +60,7 @@ void KeptAttempt::follow(bool on, std::uint64_t out_bytes, std::uint64_t err_byt
   output_.follow(on, out_bytes, err_bytes);
   const JobSpec& spec = order().description.spec;
   // A terminal waits for whoever attaches to it next.
-  if (on || !spec.pass_stdin || spec.terminal) return input_ends_at_.reset();
+  if (on || !takes_stdin(spec) || spec.terminal) return input_ends_at_.reset();
   if (!input_ends_at_) input_ends_at_ = site().loop.now() + site().options.input_patience;
 }
 
@@ -107,8 +104,11 @@ std::optional<Moment> KeptAttempt::wake_at(Moment now) const {
   const auto add = [&](std::optional<Moment> at) {
     if (at && (!wake || *at < *wake)) wake = at;
   };
-  if (running()) add(input_ends_at_);
-  if (runs_without_input()) add(discard_input_at_);
+  if (running() && input_ends_at_ > now) add(input_ends_at_);
+  // A read causes no event unless the pipe was full.
+  if (running() && input_.has_unread())
+    add(now +
+        milliseconds(std::clamp<std::int64_t>((now - input_moved_at_).count_ms / 8, 1, 1000)));
   if (closing()) add(now + closing_again);
   if (!over()) add(output_.wake_at());
   if (!over() && output_.held_since()) add(*output_.held_since() + hold_output_for);
@@ -148,14 +148,18 @@ Result<posix::Fd> KeptAttempt::open_input() {
     ::fcntl(session_notices_.get(), F_SETFL, O_NONBLOCK);
     return std::move(notices.value().read);
   }
-  if (!order().description.spec.pass_stdin) {
+  const JobSpec& spec = order().description.spec;
+  if (!takes_stdin(spec)) {
     if (!site().null.valid()) site().null.reset(::open("/dev/null", O_RDONLY | O_CLOEXEC));
     if (posix::Fd null(::fcntl(site().null.get(), F_DUPFD_CLOEXEC, 0)); null.valid()) return null;
   }
   // Without /dev/null a pipe that nobody writes to reads as empty too.
   Result<posix::Pipe> pipe = posix::make_pipe();
   if (!pipe.ok()) return std::move(pipe).error();
-  if (order().description.spec.pass_stdin) input_.attach(std::move(pipe.value().write));
+  if (takes_stdin(spec))
+    input_.attach(
+        std::move(pipe.value().write),
+        posix::Fd(spec.terminal ? -1 : ::fcntl(pipe.value().read.get(), F_DUPFD_CLOEXEC, 0)));
   return std::move(pipe.value().read);
 }
 
@@ -241,7 +245,8 @@ wire::from_keeper::ListenerFound KeptAttempt::find_own_listener(std::uint16_t wa
   const std::vector<posix::TcpListener> listeners = posix::tcp_listeners();
   std::vector<pid_t> processes;
   const auto is_guard = [this](pid_t pid) {
-    return posix::parent_of(pid) == (mounts().space() ? mounts().space()->pid() : ::getpid());
+    return *order().description.requirement.guard_id != 0 ||
+           posix::parent_of(pid) == (mounts().space() ? mounts().space()->pid() : ::getpid());
   };
   const auto add_tree_of = [&](pid_t first) {
     // The orphans of a killed guard belong to its parent, which also has other jobs below it.
@@ -293,20 +298,19 @@ void KeptAttempt::carry_output(Moment now) {
   if (std::optional<std::string> text = output_.take_note()) note(std::move(*text));
 }
 
-/// One that nobody gives any more ends: it would hold what it has for ever.
 void KeptAttempt::carry_input(Moment now) {
+  if (input_.count_reads()) input_moved_at_ = now;
+  if (input_.is_overrun() && !std::exchange(is_input_overrun_, true)) {
+    tell_user(
+        "the job's standard input was cut off, because the client disconnected. To run "
+        "without a client, upload the input with --data");
+    if (!ended()) end_as(Exited{125}, grace_period());
+    fail_if_successful();
+  }
   if (!running()) return;
   if (input_ends_at_ && *input_ends_at_ <= now) {
-    input_ends_at_.reset();
-    if (input_.open()) {
-      note("standard input was closed because the client disconnected");
-      input_.end();
-      if (!input_.open()) input_watch_.reset();
-    }
-  }
-  if (runs_without_input()) {
-    if (!discard_input_at_) discard_input_at_ = now + discard_input_after;
-    if (*discard_input_at_ <= now) input_.discard_rest();
+    input_.cut_off();
+    if (!input_.open()) input_watch_.reset();
   }
   const int wanted = input_.wanted();
   if (input_watch_) {
@@ -423,12 +427,9 @@ void KeptAttempt::read(std::size_t stream) {
   if (!output_.open(which)) output_watches_[stream].reset();
 }
 
-bool KeptAttempt::runs_without_input() const {
-  return running() && !ended() && !ending() && input_.awaits_discard();
-}
-
 void KeptAttempt::write_input() {
   input_.write();
+  input_moved_at_ = site().loop.now();
   if (!input_.open()) input_watch_.reset();
 }
 

@@ -80,7 +80,6 @@ class KeptAttempt : public AttemptRun {
   void record_unfinished_save();
   void tell_user(const std::string& message);
   void read(std::size_t stream);
-  bool runs_without_input() const;
   void write_input();
 
   std::optional<WriteOrder> write_order_;
@@ -93,7 +92,8 @@ class KeptAttempt : public AttemptRun {
   std::optional<posix::Watch> input_watch_;
   std::optional<Moment> input_ends_at_;  ///< unless somebody is attached before
   std::optional<Moment> waits_since_;    ///< for a device
-  std::optional<Moment> discard_input_at_;
+  Moment input_moved_at_;
+  bool is_input_overrun_ = false;
   bool wait_told_ = false;
   std::optional<Instant> started_at_;
   bool outcome_taken_ = false;

@@ -1,14 +1,10 @@
 #include "gpl/client/compared_runs.h"
 
-#include <fcntl.h>
-
 #include <algorithm>
 #include <map>
 #include <set>
 #include <utility>
 
-#include "gpl/artifact/file_hashes.h"
-#include "gpl/artifact/path_patterns.h"
 #include "gpl/attempt/attachments.h"
 #include "gpl/attempt/task_lines.h"
 #include "gpl/client/download_paths.h"
@@ -52,58 +48,10 @@ bool assign_attached_values(std::span<ComparedRun> page, const std::string& offs
   return true;
 }
 
-/// Decodes KeptRun::outcome.
-std::optional<Outcome> local_outcome(const std::string& text) {
-  if (text.empty()) return std::nullopt;
-  TextCursor cursor(text);
-  if (cursor.take("exited ")) return Exited{number_in<int>(cursor.rest()).value_or(1)};
-  if (cursor.take("signalled ")) return Signalled{number_in<int>(cursor.rest()).value_or(0)};
-  for (const Outcome& each : {Outcome{TimedOut{}}, Outcome{Cancelled{}}, Outcome{FailedToStart{}}})
-    if (name_of(each) == text) return each;
-  return Lost{};
-}
-
-wire::TaskMetrics read_local_file(const KeptRun& run, const artifact::Entry& file) {
-  const RecordedFile recorded =
-      run.manifest.contains(file.path) ? run.manifest.at(file.path) : RecordedFile();
-  const std::string path = relative_path(file.path);
-  const std::string on_disk = run.files_path + "/" + (run.outcome.empty() ? path : file.path);
-  wire::TaskMetrics metrics = views::read_metrics_file(
-      artifact::open_own_file(AT_FDCWD, on_disk).get(),
-      {path, recorded.size_bytes, {}, local_outcome(run.outcome) != Outcome{Exited{0}}},
-      recorded.content);
-  metrics.mtime_ns = file.mtime_ns;
-  return metrics;
-}
-
 }  // namespace
 
-wire::TaskMetrics read_local_metrics(const KeptRun& run, const std::string& pattern) {
-  const artifact::PathPatterns patterns({pattern});
-  std::vector<const artifact::Entry*> files;
-  std::vector<std::string> paths;
-  for (const artifact::Entry& file : run.files) {
-    if (file.type == artifact::EntryType::directory || !patterns.matches(file.path)) continue;
-    files.push_back(&file);
-    paths.push_back(relative_path(file.path));
-  }
-  if (files.empty() && run.outcome.empty()) return {};
-  if (files.empty())
-    return {.problem = "no kept file matches " + pattern +
-                       ". A local run does not keep the files that --out has delivered"};
-  if (std::string problem = views::find_metrics_ambiguity(paths); !problem.empty())
-    return {.problem = std::move(problem)};
-  std::vector<wire::TaskMetrics> parts;
-  parts.reserve(files.size());
-  for (const artifact::Entry* file : files) parts.push_back(read_local_file(run, *file));
-  wire::TaskMetrics metrics =
-      parts.size() == 1 ? parts.front() : views::merge_event_files(std::move(parts), false);
-  if (metrics.problem.empty()) metrics.problem = run.warning;
-  return metrics;
-}
-
 std::string ComparedRun::job_id() const {
-  return is_local ? local_name(job->id) : std::to_string(job->id.value);
+  return (is_local ? "L" : "") + std::to_string(job->id.value);
 }
 
 std::string ComparedRun::id() const {
@@ -233,27 +181,6 @@ void RunCollector::finish_page(Page page, const std::string& missing_values) {
   finished_ += page.size();
   --open_pages_;
   request_pages();
-}
-
-ComparedRun read_local_run(const RunFolders& folders, const KeptRun& run,
-                           const std::string& metrics) {
-  const auto job = std::make_shared<wire::JobSummary>();
-  job->id = run.job;
-  job->name = run.name;
-  ComparedRun compared{.job = job, .is_local = true};
-  const auto folder =
-      attempt::AttemptFolder::open(folders.path() + "/" + std::to_string(run.job.value));
-  const Result<AttemptOrder> order = folder.ok() ? folder.value().read_order() : folder.error();
-  job->description = order.ok() ? order.value().description : JobDescription();
-  job->description->spec.command = run.command;
-  if (!order.ok()) compared.warning = "the run's options are missing: " + order.error().message;
-  wire::TaskRow& row = compared.row;
-  row.outcome = local_outcome(run.outcome);
-  row.is_running = !row.outcome;
-  row.run_time =
-      (row.outcome ? Instant{run.ended_ms} : posix::wall_clock()) - Instant{run.started_ms};
-  if (!metrics.empty()) row.metrics = read_local_metrics(run, metrics);
-  return compared;
 }
 
 }  // namespace gpl::client

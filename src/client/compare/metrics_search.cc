@@ -133,16 +133,4 @@ void MetricsFileSearch::read_next_candidate() {
   }));
 }
 
-std::vector<std::string> find_metrics_files(const KeptRun& run) {
-  std::vector<wire::ResultFile> files;
-  for (const artifact::Entry& file : run.files)
-    if (file.type != artifact::EntryType::directory && may_hold_metrics(file.path))
-      files.push_back({.task = {}, .path = file.path, .mtime_ns = file.mtime_ns});
-  std::vector<std::string> patterns = choose_metrics_patterns(std::move(files));
-  std::erase_if(patterns, [&](const std::string& pattern) {
-    return !has_numeric_metric(read_local_metrics(run, pattern));
-  });
-  return patterns;
-}
-
 }  // namespace gpl::client

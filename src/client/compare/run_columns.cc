@@ -7,6 +7,8 @@
 
 #include "gpl/client/job_words.h"
 #include "gpl/client/provenance.h"
+#include "gpl/config/caller_variables.h"
+#include "gpl/core/packed_environment.h"
 #include "gpl/posix/clock.h"
 #include "gpl/views/table_reader.h"
 
@@ -55,7 +57,7 @@ RunDetails split_arguments(const std::vector<std::string>& command) {
 /// Numbers the distinct values of each hidden variable, so that a difference still shows.
 using HiddenValues = std::map<std::string, std::map<std::string, std::size_t>>;
 
-RunDetails details_of_job(const wire::JobSummary& job, HiddenValues& hidden) {
+RunDetails details_of_job(const wire::JobSummary& job, bool with_inherited, HiddenValues& hidden) {
   const Provenance made = provenance_of(job).value_or(Provenance());
   RunDetails details{
       {"name", job.name},
@@ -66,15 +68,22 @@ RunDetails details_of_job(const wire::JobSummary& job, HiddenValues& hidden) {
       {"packages", made.environment_digest.substr(0, shown_hash_digits)},
       {"python", made.python_version}};
   for (const auto& [name, version] : made.packages) details["package." + name] = version;
-  for (const auto& [name, value] : made.variables)
-    details["env." + name] = value.empty() ? "''" : value;
-  for (const auto& [name, value] : job.description->spec.env) {
-    const auto shown = made.variables.find(name);
-    if (shown == made.variables.end() || shown->second != "(hidden)") continue;
+  const auto add_variable = [&](const std::string& name, const std::string& value, bool is_hidden) {
+    std::string& text = details["env." + name] = value.empty() ? "''" : value;
+    if (!is_hidden) return;
     auto& numbers = hidden[name];
-    const std::size_t number = numbers.try_emplace(value, numbers.size() + 1).first->second;
-    details["env." + name] = "(hidden " + std::to_string(number) + ")";
-  }
+    text = "(hidden " +
+           std::to_string(numbers.try_emplace(value, numbers.size() + 1).first->second) + ")";
+  };
+  const JobSpec& spec = job.description->spec;
+  if (const CallerState* caller = spec.caller->get(); caller != nullptr && with_inherited)
+    for (const auto& [name, value] : unpack_environment(caller->variables).value_or({}))
+      if (!config::describes_session(name, value))
+        add_variable(name, value, config::is_credential(name, value));
+  for (const auto& [name, value] : spec.env)
+    if (const auto shown = made.variables.find(name); shown != made.variables.end())
+      shown->second == "(hidden)" ? add_variable(name, value, true)
+                                  : add_variable(name, shown->second, false);
   for (const DataOrigin& data : made.data)
     details["data." + (data.name.empty() ? data.source : data.name)] =
         data.content.empty() ? data.source : data.content.substr(0, shown_hash_digits);
@@ -172,9 +181,13 @@ class RunColumns {
   void add_job_details() {
     std::map<const wire::JobSummary*, RunDetails> jobs;
     HiddenValues hidden;
+    // Beside a job whose inherited variables are unknown, all of them would seem to differ.
+    const bool with_inherited = std::ranges::all_of(runs_, [](const ComparedRun& run) {
+      return run.job->description->spec.caller->has_value();
+    });
     for (const ComparedRun& run : runs_)
       if (!jobs.contains(run.job.get()))
-        jobs.emplace(run.job.get(), details_of_job(*run.job, hidden));
+        jobs.emplace(run.job.get(), details_of_job(*run.job, with_inherited, hidden));
     std::map<std::string, std::pair<std::string, std::size_t>> first_values;  // and their counts
     for (const auto& [job, details] : jobs)
       for (const auto& [key, text] : details) {

@@ -45,8 +45,6 @@ std::vector<std::uint64_t> read_delivered_keys() {
   return keys;
 }
 
-std::string received_kind(JobId run) { return "L" + std::to_string(run.value); }
-
 void append_delivered_keys(const std::string& keys) {
   const std::string directory = keys.empty() ? "" : download_records();
   if (directory.empty() || !posix::make_folders(directory, 0700).ok()) return;
@@ -76,17 +74,6 @@ void record_users_data(const std::vector<std::string>& paths) {
   std::string keys;
   for (const std::string& path : paths) add_delivered_key(keys, path, "U");
   append_delivered_keys(keys);
-}
-
-void record_received(JobId run, const std::vector<artifact::Entry>& staged) {
-  std::string keys;
-  for (const artifact::Entry& file : staged)
-    append_le(keys, delivered_key(file, received_kind(run)), delivered_key_bytes);
-  append_delivered_keys(keys);
-}
-
-bool DeliveredFiles::was_received(JobId run, const artifact::Entry& file) {
-  return has(file, received_kind(run));
 }
 
 bool DeliveredFiles::has(const artifact::Entry& file, const std::string& kind) {

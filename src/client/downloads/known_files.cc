@@ -23,8 +23,7 @@ void KnownFiles::apply_to(artifact::Sparing& sparing) {
 
 bool KnownFiles::contains(const std::string& directory, const artifact::Entry& local) {
   if (delivered_.contains(local) && !delivered_.has_users_data(local)) return true;
-  const bool was_received =
-      session_ != nullptr ? is_in_source(directory, local) : delivered_.was_received(job_, local);
+  const bool was_received = is_in_source(directory, local);
   if (was_received) received_.push_back(directory + "/" + local.path);
   return was_received;
 }

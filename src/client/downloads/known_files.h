@@ -16,7 +16,6 @@ namespace gpl::client {
 /// the job received. A file is unknown if the records that identify it are lost or unreachable.
 class KnownFiles {
  public:
-  explicit KnownFiles(JobId local_run) : job_(local_run) {}
   /// Requests the listing of the job's source when it first needs it, and waits only briefly once
   /// `signal` is set. Both references must outlive the object.
   KnownFiles(JobId job, Session& session, const int& signal)

@@ -170,8 +170,6 @@ void choose_python(SubmissionRequest& request, bool runs_here, const Voice& voic
                 " does not satisfy --framework. Looking for another environment");
       request.python.reset();
     }
-  } else if (search.virtual_env.empty()) {
-    request.conda_prefix = search.conda_prefix;
   }
   if (!request.python) return;
   asked.environment.clear();

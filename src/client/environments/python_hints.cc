@@ -11,27 +11,6 @@
 namespace gpl::client {
 namespace {
 
-std::string python_path_hint(std::string_view output, const JobSpec& spec) {
-  constexpr std::string_view sign = "No module named ";
-  const std::size_t at = output.rfind(sign);
-  const char* search_path = std::getenv("PYTHONPATH");
-  if (at == output.npos || search_path == nullptr ||
-      std::ranges::count(spec.env, "PYTHONPATH", &EnvironmentVariable::name) > 0)
-    return "";
-  std::string_view name = output.substr(at + sign.size());
-  if (name.starts_with('\'')) name.remove_prefix(1);  // python -m prints no quotes
-  name = name.substr(0, name.find_first_of("'; \r\n"));
-  std::string file(name);
-  std::ranges::replace(file, '.', '/');
-  for (const std::string_view directory : split(search_path, ':'))
-    for (const char* suffix : {"", ".py"})
-      if (!name.empty() && !directory.empty() &&
-          ::access(joined({std::string(directory), file + suffix}, "/").c_str(), F_OK) == 0)
-        return "the module " + in_quotes(name) +
-               " is on your PYTHONPATH, which a job does not inherit. Pass --env PYTHONPATH";
-  return "";
-}
-
 /// Whether an installer failed to write to an environment in a state directory.
 bool wrote_to_shared_environment(std::string_view output) {
   return std::ranges::any_of(split(output, '\n'), [](std::string_view line) {
@@ -52,7 +31,7 @@ std::string python_failure_hint(std::string_view output, const JobSpec& spec) {
     return "the job's Python environment is read-only, because other jobs share it. Add the "
            "package to your own environment or lock file, and submit the job again. In a 'gpl dev' "
            "session, pip install works";
-  return python_path_hint(output, spec);
+  return "";
 }
 
 bool localize_tracebacks(std::string& text, const std::string& directory) {

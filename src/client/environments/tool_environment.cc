@@ -91,8 +91,7 @@ void choose_shadowed_conda(SubmissionRequest& request) {
     if (std::error_code missing; std::filesystem::equivalent(directory, active + "/bin", missing))
       return;
   }
-  request.tools = probe::read_tool_environment(
-      active, programs_of_unsent_environments(request, search).contains(active));
+  request.tools = probe::read_tool_environment(active, needs_program_of(active, request, search));
   if (request.tools) request.tools->activation = pixi_activation_of(active, search);
 }
 

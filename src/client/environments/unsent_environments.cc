@@ -2,29 +2,22 @@
 
 #include <unistd.h>
 
+#include <atomic>
 #include <cstdlib>
 #include <filesystem>
-#include <mutex>
+#include <map>
 #include <set>
 
 #include "client/environments/project_python.h"
 #include "gpl/core/command_line.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/locked_environment.h"
+#include "gpl/core/packed_environment.h"
 #include "gpl/core/text.h"
+#include "gpl/posix/file.h"
 
 namespace gpl::client {
 namespace {
-
-/// A process that submits function calls chooses their environment again and again.
-void warn_once(const Voice& voice, void (Voice::*print)(std::string_view) const,
-               const std::string& warning) {
-  static std::mutex mutex;
-  static std::set<std::string> printed;
-  if (voice.is_quiet() && print == &Voice::say) return;
-  const std::scoped_lock lock(mutex);
-  if (printed.insert(warning).second) (voice.*print)("warning: " + warning);
-}
 
 /// Returns "" for a path that does not exist.
 std::string real_path_of(const std::string& path) {
@@ -44,43 +37,34 @@ std::string environment_of(const std::string& program, const std::string& path,
   return real_path_of(std::string(ancestor_of(found.path, 2)));
 }
 
-/// Whether the job gets this environment, or one that pixi installs in its place.
-bool is_provided(const std::string& root, const SubmissionRequest& request) {
-  const LockedEnvironment* locked = request.job.requirement.locked->get();
-  const bool runs_pixi = (locked != nullptr && uses_pixi(*locked)) ||
-                         (!request.tools && read_pixi_run(request.job.spec.command));
-  return (request.python && root == real_path_of(request.python->environment.root)) ||
-         (request.tools && root == request.tools->root) ||
-         (runs_pixi && root.find("/.pixi/envs/") != root.npos);
+/// Returns the bin directories of the active environments, except conda's base, in the order of
+/// PATH. conda records every earlier activation, but only a stacked one stays on PATH.
+std::vector<std::string> active_directories(const probe::EnvironmentSearch& search) {
+  std::set<std::string> roots = {search.conda_prefix};
+  for (int level = 1;
+       const char* root = std::getenv(("CONDA_PREFIX_" + std::to_string(level)).c_str()); ++level)
+    roots.insert(root);
+  std::vector<std::string> directories;
+  for (const std::string_view entry : split(search.path, ':'))
+    if (const std::string root(ancestor_of(entry, 1));
+        entry.ends_with("/bin") && roots.erase(root) > 0 && !conda_root_of(root).empty())
+      directories.emplace_back(entry);
+  return directories;
 }
 
-/// conda records every earlier activation, but only a stacked one stays on PATH.
-std::set<std::string> active_environments(const probe::EnvironmentSearch& search) {
-  std::set<std::string> roots = {conda_root_of(search.conda_prefix)};
-  for (int level = 1;; ++level) {
-    const char* prefix = std::getenv(("CONDA_PREFIX_" + std::to_string(level)).c_str());
-    if (prefix == nullptr) break;
-    if (std::ranges::count(split(search.path, ':'), std::string(prefix) + "/bin") > 0)
-      roots.insert(conda_root_of(prefix));
+/// The command and --needs.
+std::vector<std::string> named_programs(const JobSpec& spec) {
+  std::vector<std::string> programs = *spec.needs;
+  if (!spec.calls && !spec.command.empty()) {
+    const std::optional<PixiRun> run = read_pixi_run(spec.command);
+    programs.push_back(spec.command[run ? run->program : 0]);
   }
-  roots.erase("");
-  return roots;
+  return programs;
 }
 
-/// The job's PATH starts with the virtual environment, even if the caller's does not.
-void warn_of_reversed_order(const SubmissionRequest& request,
-                            const probe::EnvironmentSearch& search, const Voice& voice) {
-  const std::vector<std::string>& command = request.job.spec.command;
-  if (!request.python || request.python->kind != probe::LocalPython::Kind::venv || command.empty())
-    return;
-  const std::string& venv = request.python->environment.root;
-  const std::string active = conda_root_of(search.conda_prefix);
-  if (!active.empty() && real_path_of(search.virtual_env) == venv &&
-      environment_of(command.front(), search.path, search) == active &&
-      ::access((venv + "/bin/" + command.front()).c_str(), X_OK) == 0)
-    warn_once(voice, &Voice::complain,
-              "your " + printable(command.front()) + " is from " + printable(active) +
-                  ", but the job gets that of VIRTUAL_ENV. To choose, pass --environment");
+/// The job's PATH finds these without the environment that has them.
+bool is_launcher_of_environments(std::string_view program) {
+  return has_word("uv pixi gpl", base_name(program));
 }
 
 }  // namespace
@@ -90,31 +74,16 @@ std::string conda_root_of(const std::string& path) {
   return is_conda_root(root) && ::access((root + "/condabin").c_str(), F_OK) != 0 ? root : "";
 }
 
-std::map<std::string, std::string> programs_of_unsent_environments(
-    const SubmissionRequest& request, const probe::EnvironmentSearch& search) {
+bool needs_program_of(const std::string& root, const SubmissionRequest& request,
+                      const probe::EnvironmentSearch& search) {
   const JobSpec& spec = request.job.spec;
-  const LockedEnvironment* locked = request.job.requirement.locked->get();
-  // The worker's pixi may install any of them.
-  if (!request.tools && read_pixi_run(spec.command)) return {};
-  std::vector<std::string> programs = *spec.needs;
   // A build may have a program of the command's name.
-  if ((request.python || locked == nullptr) && !spec.calls && !spec.command.empty()) {
-    const std::optional<PixiRun> run = read_pixi_run(spec.command);
-    programs.push_back(spec.command[run ? run->program : 0]);
-  }
-  const std::string python = request.python ? request.python->environment.root : "";
-  const std::string tools = request.tools ? request.tools->root : "";
-  std::string path = search.path;
-  for (const std::string& own : {tools, python})
-    if (!own.empty()) path.insert(0, own + "/bin:");
-  std::map<std::string, std::string> unsent;
-  for (const std::string& program : programs) {
-    const std::string root = environment_of(program, path, search);
-    if (is_conda_root(root) && !is_provided(root, request) &&
-        !has_word("uv pixi", base_name(program)))
-      unsent.emplace(root, program);
-  }
-  return unsent;
+  const bool is_built = !request.python && *request.job.requirement.locked;
+  const std::string path =
+      (request.python ? request.python->environment.root + "/bin:" : "") + search.path;
+  return std::ranges::any_of(is_built ? *spec.needs : named_programs(spec), [&](const auto& name) {
+    return !is_launcher_of_environments(name) && environment_of(name, path, search) == root;
+  });
 }
 
 bool can_add_conda(const SubmissionRequest& request) {
@@ -124,30 +93,57 @@ bool can_add_conda(const SubmissionRequest& request) {
           (locked != nullptr && !uses_pixi(*locked)));
 }
 
-void warn_of_unsent_environments(const SubmissionRequest& request, const Voice& voice) {
-  const Requirement& asked = request.job.requirement;
-  const bool has_environment =
-      request.tools || request.python || *asked.locked || read_pixi_run(request.job.spec.command);
-  if (!has_environment || *asked.image) return;
+std::string pack_active_programs(const JobDescription& job) {
+  const Requirement& asked = job.requirement;
+  if (!asked.environment.empty() || *asked.image || *job.spec.is_session ||
+      std::getenv("CONDA_PREFIX") == nullptr || read_pixi_run(job.spec.command))
+    return "";
   const probe::EnvironmentSearch search = probe::own_environment_search();
-  // These are certain to differ, so --quiet does not hide them.
-  const auto programs = programs_of_unsent_environments(request, search);
-  for (const auto& [root, name] : programs)
-    warn_once(voice, &Voice::complain,
-              "your " + printable(name) + " is from " + printable(root) +
-                  ", which is not sent, so the job gets the worker's. To choose that "
-                  "environment, pass --environment");
-  warn_of_reversed_order(request, search, voice);
-  for (const std::string& root : active_environments(search)) {
-    if (is_provided(root, request) || programs.contains(root)) continue;
-    const bool can_send = can_add_conda(request) && root == conda_root_of(search.conda_prefix);
-    warn_once(voice, &Voice::say,
-              "the active conda environment " + printable(base_name(root)) +
-                  (can_send ? " is not sent, because the job has another Python. To send it, name "
-                              "one of its programs with --needs"
-                            : " is not sent, because the job has another one. A script that calls "
-                              "its programs gets the worker's"));
+  std::set<std::string> names;
+  for (const std::string& directory : active_directories(search))
+    if (const auto opened = posix::open_folder(directory); opened.ok())
+      for (std::string& name : posix::names_in(opened.value().get()).value_or({}))
+        names.insert(std::move(name));
+  for (std::string& name : named_programs(job.spec)) names.insert(std::move(name));
+  std::map<std::string, std::string> programs;  // by directory
+  for (const std::string& name : names) {
+    if (name.contains('/') || name.starts_with('.') || is_launcher_of_environments(name)) continue;
+    const posix::Program found =
+        posix::find_program({{name}, {"PATH=" + search.path}, search.folder});
+    if (found.failure.errno_value != 0 || !found.path.starts_with('/')) continue;
+    std::string& list = programs[std::string(ancestor_of(found.path, 1))];
+    list += (list.empty() ? "" : "/") + name;
   }
+  std::vector<std::string> entries;
+  for (const auto& [directory, list] : programs)
+    if (const std::string root = real_path_of(std::string(ancestor_of(directory, 1)));
+        is_conda_root(root) && !root.contains('='))
+      entries.push_back(joined({root + "/bin", list}, "="));
+  return pack_environment(entries);
+}
+
+Status settle_unsent_programs(SubmissionRequest& request) {
+  std::string& packed = (*request.job.spec.caller)->unsent_programs;
+  if (packed.empty() || !request.python) return success();
+  const std::string own = real_path_of(request.python->environment.root) + "/bin";
+  const JobSpec& spec = request.job.spec;
+  const std::string command = spec.calls || spec.command.empty() ? "" : spec.command.front();
+  const char* venv = std::getenv("VIRTUAL_ENV");
+  std::vector<std::string> entries;
+  for (const auto& [directory, names] : unpack_environment(packed).value_or({})) {
+    if (directory == own) continue;
+    entries.push_back(joined({directory, names}, "="));
+    // The job's PATH starts with the virtual environment, even if the caller's does not.
+    if (venv != nullptr && real_path_of(venv) + "/bin" == own &&
+        std::ranges::count(split(names, '/'), command) > 0 &&
+        ::access(joined({own, command}, "/").c_str(), X_OK) == 0)
+      return Error{Code::invalid, "your " + printable(command) + " is from " +
+                                      printable(ancestor_of(directory, 1)) +
+                                      ", but the job would get that of VIRTUAL_ENV. To choose, "
+                                      "pass --environment"};
+  }
+  packed = pack_environment(entries);
+  return success();
 }
 
 void warn_of_pathless_activation(const SubmissionRequest& request, const Voice& voice) {
@@ -156,11 +152,13 @@ void warn_of_pathless_activation(const SubmissionRequest& request, const Voice& 
   const std::string activation = request.tools  ? request.tools->activation
                                  : asked.python ? *asked.python->activation
                                                 : "";
-  if ((spec.calls || spec.staging == StagingMode::none) &&
-      activation.find("BASH_SOURCE") != std::string::npos)
-    warn_once(voice, &Voice::say,
-              "a pixi activation script uses BASH_SOURCE, which is not set for functions or "
-              "with --no-stage. Pass the variables that depend on it with --env");
+  // A process that submits function calls chooses their environment again and again.
+  static std::atomic<bool> has_warned = false;
+  if ((spec.calls || spec.staging == StagingMode::none) && activation.contains("BASH_SOURCE") &&
+      !voice.is_quiet() && !has_warned.exchange(true))
+    voice.say(
+        "warning: a pixi activation script uses BASH_SOURCE, which is not set for functions or "
+        "with --no-stage. Pass the variables that depend on it with --env");
 }
 
 }  // namespace gpl::client

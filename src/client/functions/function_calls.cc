@@ -1,16 +1,13 @@
 #include "gpl/client/function_calls.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <csignal>
 #include <cstdlib>
 #include <cstring>
 
 #include "gpl/attempt/task_lines.h"
+#include "gpl/client/caller_state.h"
 #include "gpl/client/deadlock_watch.h"
-#include "gpl/client/embedded_run.h"
 #include "gpl/client/peer_run.h"
 #include "gpl/core/gpu_idle.h"
 #include "gpl/core/job_kind.h"
@@ -78,16 +75,15 @@ bool FunctionCalls::is_due() const {
 
 /// The job of the unanswered calls. A time limit, retries and a checkpoint belong to a task, so
 /// with any of them each call is its own task.
-Result<JobDescription> FunctionCalls::plan(bool as_one_task) {
+Result<JobDescription> FunctionCalls::plan() {
   JobDescription job = request_.job;
   job.spec.call_format = calls_.format;
   job.shape = Single{};
   const bool each_alone = job.spec.time_limit || job.retries > 0 || job.checkpoint;
   open_.clear();
   for (std::size_t call = 0; call < answered_.size(); ++call)
-    if (!answered_[call] && !(as_one_task && each_alone && !open_.empty())) open_.push_back(call);
-  batch_ = as_one_task        ? open_.size()
-           : each_alone       ? 1
+    if (!answered_[call]) open_.push_back(call);
+  batch_ = each_alone         ? 1
            : calls_.batch > 0 ? calls_.batch
                               : (open_.size() - 1) / usual_most_tasks + 1;
   if (open_.size() > batch_)
@@ -136,38 +132,6 @@ Status FunctionCalls::add_arguments(JobDescription& job) {
   return success();
 }
 
-Status FunctionCalls::run_here(const config::Configuration& configuration,
-                               const std::string& state_folder) {
-  while (std::find(answered_.begin(), answered_.end(), false) != answered_.end()) {
-    Result<JobDescription> job = plan(true);
-    if (!job.ok()) return job.error();
-    SubmissionRequest request = request_;
-    request.job = std::move(job).value();
-    request.job.spec.env.push_back({"GPL_INPUT", calls_.folder});
-    const posix::Fd answers = posix::make_memory_file();
-    if (!answers.valid()) return posix::io_error("cannot create a file for the return values");
-    const Result<RunReport> report = run_embedded(std::move(request), {.out = answers.get()},
-                                                  configuration, state_folder, voice_, [this] {
-                                                    if (told_.taken) told_.taken(JobId{});
-                                                  });
-    if (!report.ok()) return report.error();
-    ::lseek(answers.get(), 0, SEEK_SET);
-    std::string bytes = posix::read_bytes(answers.get(), SIZE_MAX).value_or("");
-    take_answers(bytes);
-    if (!report.value().results.complete) note_failed_download();
-    if (calls_.restarts > 0 && has_ended_by_itself(*report.value().outcome) &&
-        !report.value().interrupted && !answered_.front()) {
-      --calls_.restarts;
-      continue;
-    }
-    lose_task(0, *report.value().outcome);
-    tell_held();
-    if (report.value().interrupted || exit_status_ == 128 + SIGINT || exit_status_ == 128 + SIGTERM)
-      break;
-  }
-  return success();
-}
-
 /// Another peer may lack the files. If they have changed since, it refuses the job and says so.
 void FunctionCalls::upload_again() {
   SubmissionRequest request = request_;
@@ -184,8 +148,11 @@ Status FunctionCalls::submit(Session& session, CallValues& values) {
   values_ = &values;
   if (std::exchange(request_.connection, session.connection()) != session.connection())
     upload_again();
-  Result<JobDescription> job = plan(false);
+  Result<JobDescription> job = plan();
   if (!job.ok()) return job.error();
+  // Calls that are submitted together take a CPU each, which limits how many run at once.
+  job.value().requirement.is_lone_call =
+      session.is_private_queue() && calls_.is_alone && !is_spread(job.value());
   job.value().retries = std::max(job.value().retries, calls_.restarts);
   if (Status added = add_arguments(job.value()); !added.ok()) return added;
   if (Status valid = validate(job.value()); !valid.ok()) return valid;
@@ -232,6 +199,7 @@ void FunctionCalls::say_what_it_waits_for() {
 wire::Question FunctionCalls::anew() const {
   if (!job_) return first_;
   wire::Follow follow{*job_, std::nullopt, {}, true, true};
+  follow.is_caller = first_.attached;
   for (const auto& [name, stream] : streams_)
     follow.from.push_back({std::get<0>(name), std::get<1>(name), std::get<2>(name), stream.offset});
   return follow;
@@ -315,7 +283,7 @@ void FunctionCalls::take_answers(std::string& bytes) {
       expected_bytes = end + 1 + size;
       break;
     }
-    const std::string_view data = rest.substr(end + 1, size);
+    std::string_view data = rest.substr(end + 1, size);
     rest.remove_prefix(end + 1 + size);
     if (!number || *number >= open_.size()) continue;
     if (words[1] == "connect") {
@@ -326,6 +294,9 @@ void FunctionCalls::take_answers(std::string& bytes) {
     if (answered_[call] && held_.erase(call) == 0) continue;
     answered_[call] = true;
     const Answer kind = words[1] == "0" ? Answer::value : Answer::raised;
+    // The indentation keeps this line of the traceback out of the exception's message.
+    std::string noted = kind == Answer::raised ? format_withheld(request_.job.spec) : "";
+    if (!noted.empty()) data = noted = " The job did not get " + noted + "\n" + std::string(data);
     // The files and the last checkpoint come before the last answer. Another attempt may do better
     // than an exception, such as that of a call that saves and exits when it is preempted.
     const JobDescription& job = request_.job;
@@ -344,8 +315,7 @@ void FunctionCalls::take_answers(std::string& bytes) {
 
 /// An interpreter that has ended by itself did so in the first call that has no answer.
 void FunctionCalls::lose_task(std::size_t task, const Outcome& outcome) {
-  const std::string whose =
-      job_ ? name_of_job(*job_) + (peer_.empty() ? "" : " on " + peer_) + ": " : "";
+  const std::string whose = name_of_job(*job_) + (peer_.empty() ? "" : " on " + peer_) + ": ";
   for (std::size_t i = task * batch_; i < std::min((task + 1) * batch_, open_.size()); ++i) {
     if (answered_[open_[i]]) continue;
     answered_[open_[i]] = true;
@@ -376,7 +346,7 @@ void FunctionCalls::tell_held() {
 bool FunctionCalls::may_lack_values() const {
   return told_.lacks_values && !cancelled_ && sources_ == Sources::unchecked &&
          (open_.size() > batch_ || std::holds_alternative<FailedToStart>(*ended_)) &&
-         std::find(answered_.begin(), answered_.end(), false) != answered_.end();
+         !is_answered();
 }
 
 void FunctionCalls::resume(std::vector<JobId> sources) {
@@ -426,7 +396,7 @@ Result<bool> FunctionCalls::go_on() {
       note_failed_download();
   }
   tell_held();
-  if (std::find(answered_.begin(), answered_.end(), false) == answered_.end()) return true;
+  if (is_answered()) return true;
   if (Status again = submit(*session_, *values_); !again.ok()) return again.error();
   return false;
 }

@@ -155,6 +155,7 @@ void detect_platform(SubmissionRequest& request) {
   *requirement.built_for = {};
   const JobSpec& spec = request.job.spec;
   if (spec.staging == StagingMode::none || spec.calls || spec.command.empty()) return;
+  if (*requirement.guard_id != 0) return;  // This machine may have an emulator.
   const bool has_image = *requirement.image && (*requirement.image)->is_staged;
   const std::string path =
       has_image ? std::string(ContainerImage::staged_path) : spec.command.front();

@@ -4,6 +4,7 @@
 #include <filesystem>
 
 #include "client/environments/python_files.h"
+#include "gpl/client/caller_state.h"
 #include "gpl/client/job_choice.h"
 #include "gpl/client/job_log.h"
 #include "gpl/client/project_layout.h"
@@ -172,10 +173,12 @@ void say_left_behind(Session& session, JobId id, const Voice& voice) {
   if (!jobs.ok() || jobs.value().empty()) return;
   const wire::JobSummary& job = jobs.value().front();
   std::error_code none;
-  if (job.failed == 0 || !job.description || job.description->spec.folder != fs::current_path(none))
-    return;
+  if (job.failed == 0 || !job.description) return;
   const JobSpec& spec = job.description->spec;
   if (job.outcome && std::holds_alternative<Lost>(*job.outcome)) return;
+  if (const std::string withheld = format_withheld(spec); !withheld.empty())
+    voice.say("the job did not get " + withheld);
+  if (spec.folder != fs::current_path(none)) return;
   std::optional<TaskRange> task;
   if (!job.failed_tasks.empty())
     task = {job.failed_tasks.front().first, job.failed_tasks.front().first};

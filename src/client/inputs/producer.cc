@@ -45,8 +45,7 @@ Result<std::optional<ChosenJob>> find_producer(Session& session, const JobDescri
   const std::string path =
       stored_path(std::filesystem::path(wish.path).lexically_normal().native());
   for (std::string selector = wish.job;;) {
-    Result<ChosenJob> chosen =
-        choose_job(session, selector, {.on_later_run = JobScope::OnLaterRun::refuse});
+    Result<ChosenJob> chosen = choose_job(session, selector, {});
     if (!chosen.ok() && chosen.error().code == Code::invalid)
       return Error{Code::not_found, "there is no such local path, and " + chosen.error().message};
     if (!chosen.ok()) return chosen.error();
@@ -89,8 +88,7 @@ Status resolve_dependencies(Session& session, std::vector<Dependency>& after,
       continue;
     }
     const std::string name = next != names.end() ? *next++ : "last";
-    const Result<std::vector<ChosenJob>> jobs =
-        choose_jobs(session, {name}, {.on_later_run = JobScope::OnLaterRun::refuse});
+    const Result<std::vector<ChosenJob>> jobs = choose_jobs(session, {name}, {});
     const std::string option = "--after " + printable(name) + ": ";
     if (!jobs.ok()) return Error{jobs.error().code, option + jobs.error().message};
     for (const auto& [job, tasks] : jobs.value()) {

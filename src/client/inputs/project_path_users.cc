@@ -32,8 +32,10 @@ class PathUsers {
   explicit PathUsers(const SubmissionRequest& request)
       : request_(request), top_(ancestor_of(request.source, project_levels(request.job.spec))) {
     // gpl already leads the paths of an environment to the job's own.
-    const std::string root =
-        request.python ? request.python->environment.root : request.conda_prefix;
+    const char* conda = std::getenv("CONDA_PREFIX");
+    const std::string root = request.python     ? request.python->environment.root
+                             : conda != nullptr ? conda
+                                                : "";
     if (root.starts_with(top_ + "/")) environment_ = root;
     const char* shown = std::getenv("PWD");
     const std::string alias(

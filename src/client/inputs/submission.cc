@@ -24,6 +24,7 @@
 #include "gpl/artifact/manifest.h"
 #include "gpl/artifact/stat_cache.h"
 #include "gpl/artifact/tree_snapshot.h"
+#include "gpl/client/caller_state.h"
 #include "gpl/client/callers_python.h"
 #include "gpl/client/fetch.h"
 #include "gpl/client/job_choice.h"
@@ -163,7 +164,6 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
     return std::move(placed).error();
   if (!submission.request_.python_is_settled) {
     choose_shadowed_conda(submission.request_);
-    warn_of_unsent_environments(submission.request_, voice);
     leave_needs_to_pixi(submission.request_);
     warn_of_pathless_activation(submission.request_, voice);
   }
@@ -171,6 +171,7 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
   Result<std::vector<artifact::Entry>> tools = settle_tools(session, submission.request_, voice);
   if (!tools.ok()) return tools.error();
   submission.tool_files_ = std::move(tools).value();
+  if (Status settled = settle_caller(submission.request_); !settled.ok()) return settled.error();
   if (Status asked = prefer_suitable_gpus(session, submission.request_, voice); !asked.ok())
     return asked.error();
   Result<artifact::Selection> selection = select_for_job(submission.request_, voice);

@@ -53,14 +53,14 @@ bool names_a_job(std::string_view text, const std::string& directory) {
   if (job.empty() || job.size() == text.size()) return false;
   if (job == "last" || std::ranges::all_of(job, is_digit)) return true;
   const auto exists = [&](std::string_view path) {
-    struct stat status {};
+    struct stat status{};
     return ::lstat((directory + "/" + std::string(path)).c_str(), &status) == 0;
   };
   // URLs and HOST:/PATH are not jobs either.
   if (job.find('/') != std::string::npos || text.substr(job.size()).starts_with(":/") ||
       exists(text) || exists(text.substr(0, text.rfind('='))))
     return false;
-  return is_job_name(job) || job.find('.') != std::string::npos;
+  return is_job_name(job) || names_private_jobs(job) || job.find('.') != std::string::npos;
 }
 
 std::string_view without_slashes(std::string_view path) {
@@ -191,12 +191,7 @@ Status add_data(artifact::Selection& selection, const std::string& path, const s
     Error error = posix::io_error(
         (name == ContainerImage::staged_path ? "--image: cannot read " : "--data: cannot read ") +
         path);
-    if (const std::size_t colon = path.find(':');
-        colon != path.npos && path.starts_with('L') &&
-        number_in<std::uint64_t>(path.substr(1, colon - 1)))
-      error.message +=
-          ". JOB:PATH cannot name a local run. Download its files with 'gpl get' first";
-    else if (colon < path.find('/'))
+    if (path.find(':') < path.find('/'))
       error.message += ". In JOB:PATH, PATH must be relative to that job's directory";
     return error;
   }

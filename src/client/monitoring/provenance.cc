@@ -4,6 +4,7 @@
 #include <filesystem>
 
 #include "gpl/client/job_choice.h"
+#include "gpl/config/caller_variables.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 
@@ -76,18 +77,6 @@ std::vector<DataOrigin> data_origins(const JobDescription& job) {
   return origins;
 }
 
-/// Credentials often reach a job through --env, --env-file or forward_env instead of --secret.
-bool may_be_credential(const std::string& name, const std::string& value) {
-  const std::string lower = to_lower(name);
-  for (const std::string_view part : split(lower, '_'))
-    for (const std::string_view ending :
-         split("token key secret secrets password passwd pass passphrase pwd credential "
-               "credentials auth cookie webhook",
-               ' '))
-      if (part.ends_with(ending)) return true;
-  return value.find('@', value.find("://")) != std::string::npos;
-}
-
 }  // namespace
 
 std::optional<Provenance> provenance_of(const wire::JobSummary& job) {
@@ -100,8 +89,11 @@ std::optional<Provenance> provenance_of(const wire::JobSummary& job) {
       found.commit = value;
     else if (name == "GPL_GIT_DIRTY")
       found.is_dirty = value == "1";
-    else if (!name.starts_with("SLURM_ARRAY_TASK_") && std::ranges::count(spec.secrets, name) == 0)
-      found.variables[name] = job.is_own && !may_be_credential(name, value) ? value : "(hidden)";
+    else if (!name.starts_with("SLURM_ARRAY_TASK_") && name != "GPL_CALLER" &&
+             std::ranges::count(spec.secrets, name) == 0)
+      found.variables[name] = !spec.variables_tree->empty()                       ? "(unavailable)"
+                              : job.is_own && !config::is_credential(name, value) ? value
+                                                                                  : "(hidden)";
   }
   read_job_environment(job.description->requirement, job.record->get(), found);
   found.data = data_origins(*job.description);

@@ -62,9 +62,10 @@ void say_outcome(Session& session, const RunReport& report, const JobSpec& spec,
 
 /// Reports where an array kept failing, and its failed tasks with the commands that show their logs
 /// and rerun them.
-void say_failed_tasks(Session& session, const RunReport& report, bool has_retries,
+void say_failed_tasks(Session& session, const RunReport& report, const Attachment& attachment,
                       const Voice& voice) {
-  if (report.interrupted || (!has_retries && *report.outcome == Outcome{Exited{0}})) return;
+  if (report.interrupted || (!attachment.is_retried && *report.outcome == Outcome{Exited{0}}))
+    return;
   Result<wire::JobList> list =
       session.ask_for<wire::JobList>(wire::ListJobs{ask_about(report.job).queries, true});
   if (!list.ok() || list.value().jobs.empty()) return;
@@ -74,7 +75,7 @@ void say_failed_tasks(Session& session, const RunReport& report, bool has_retrie
     voice.say(name_of_job(job.id) + " was " + format_action(*cancel));
   if (job.failed_tasks.empty()) return;
   constexpr std::size_t most_named = 5;
-  const std::string number = std::to_string(job.id.value) + ".";
+  const std::string number = attachment.word_for(job.id) + ".";
   std::string tasks;
   std::string again;
   for (std::size_t i = 0; i < std::min(job.failed_tasks.size(), most_named); ++i) {
@@ -85,12 +86,12 @@ void say_failed_tasks(Session& session, const RunReport& report, bool has_retrie
     again.append(" ").append(number).append(words);
   }
   const bool are_more = job.failed_tasks.size() > most_named;
-  if (are_more) again = " \"$(gpl status -q --failed " + std::to_string(job.id.value) + ")\"";
+  if (are_more) again = " \"$(gpl status -q --failed " + attachment.word_for(job.id) + ")\"";
   // On their own, these tasks would run although the tasks that they follow have failed.
   std::string earlier;
   for (const JobId id : failed_prerequisites(session, job))
-    earlier += std::to_string(id.value) + " ";
-  if (!earlier.empty()) again = " --failed " + earlier + std::to_string(job.id.value);
+    earlier += attachment.word_for(id) + " ";
+  if (!earlier.empty()) again = " --failed " + earlier + attachment.word_for(job.id);
   const std::string rest = job.status.reason != JobReason::max_failures || job.cancelled == 0
                                ? ""
                                : ", " + std::to_string(job.cancelled) + " " + job.why;
@@ -119,14 +120,15 @@ RunReport settle(Session& session, RunReport report, const Attachment& attachmen
   if (attachment.targets.grid && report.exit_status != 0 && !report.interrupted)
     report_failed_values(session, report.job, voice);
   if (attachment.array && attachment.array->tasks.count() > 1)
-    say_failed_tasks(session, report, attachment.is_retried, voice);
+    say_failed_tasks(session, report, attachment, voice);
   else
     say_outcome(session, report, attachment.spec, voice);
   if (const std::string advice = loss_advice(attachment.on_loss);
       std::holds_alternative<Lost>(*report.outcome) && !advice.empty())
     voice.say(advice);
   // Nobody who left in the middle waits for files.
-  if (report.interrupted && report.exit_status == 128 + SIGPIPE) return report;
+  if (report.interrupted && report.exit_status == 128 + SIGPIPE && !attachment.ends_with_client)
+    return report;
   report.results = settle_files(session, report, attachment, staged, voice);
   if (!report.results.complete && report.exit_status == 0) report.exit_status = 125;
   return report;
@@ -305,13 +307,12 @@ void Attendance::feed_input() {
                    [this] { terminal_->hand_over(); });
     return;
   }
-  input_.emplace(session_, STDIN_FILENO, *job_, [this] {
-    voice_.complain(
-        "the job was restarted, but its standard input was too large to replay. Cancelling the "
-        "job");
+  const auto on_loss = [this](const std::string& reason) {
+    voice_.complain(reason + ". Cancelling the job");
     exit_instead_ = 125;
     cancel();
-  });
+  };
+  input_.emplace(session_, STDIN_FILENO, *job_, on_loss, nullptr, *attachment_.spec.offers_stdin);
 }
 
 void Attendance::await_hearing() {
@@ -388,7 +389,7 @@ void Attendance::begun(JobId job) {
         anew(), [this](wire::Answer&& answer) { told(std::move(answer)); },
         [this] { return anew(); });
   if (attachment_.shows_progress) look_ = session_.loop().after(show_every, [this] { look(); });
-  if (attachment_.spec.pass_stdin) feed_input();
+  if (takes_stdin(attachment_.spec)) feed_input();
   if (lets_go_) leave_ = true;
   if (cancel_on_submit_) {
     exit_instead_ = 128 + *cancel_on_submit_;
@@ -435,6 +436,16 @@ void Attendance::show_answers(const wire::Output& output) {
 bool Attendance::done() const { return leave_ || ((refused_ || ended_) && output_.drained()); }
 
 void Attendance::on_signal(int number) {
+  if (attachment_.ends_with_client && number == SIGQUIT)
+    return voice_.complain(
+        "cannot detach from this job, which ends with 'gpl run'. For one that you can leave, use "
+        "'gpl submit' and 'gpl attach'");
+  if (attachment_.ends_with_client && number == SIGHUP) {
+    if (ended_) return;
+    exit_instead_ = 128 + SIGHUP;
+    cancel_on_submit_ = SIGHUP;
+    return job_ ? cancel() : await_hearing();
+  }
   if (number == SIGHUP) {
     exit_instead_ = 128 + SIGHUP;
     leave_ = true;
@@ -524,12 +535,12 @@ void Attendance::output_failed(wire::OutputStream stream, int error) {
     has_lost_output_ = true;
     return voice_.complain(words_on_failure(stream, error) +
                            ". The job keeps running. Read its output with 'gpl logs " +
-                           std::to_string(job_.value_or(JobId{}).value) + "'");
+                           attachment_.word_for(job_.value_or(JobId{})) + "'");
   }
   exit_instead_ = 128 + SIGPIPE;
   if (attachment_.only_looks) leave_ = true;
   if (ended_ || !job_ || leave_) return;
-  leave_when_cancelled_ = true;
+  leave_when_cancelled_ = !attachment_.ends_with_client;
   cancel();
 }
 
@@ -538,7 +549,7 @@ void Attendance::file_failed(const std::string& path, int error) {
   progress_.clear();
   voice_.complain("cannot write " + path + ": " + posix::errno_text(error) +
                   ". Read the output with 'gpl logs " +
-                  std::to_string(job_.value_or(JobId{}).value) + "'");
+                  attachment_.word_for(job_.value_or(JobId{})) + "'");
 }
 
 void Attendance::add_empty_files() {
@@ -636,7 +647,7 @@ Results settle_files(Session& session, const RunReport& report, const Attachment
   const auto bring = [&](const std::vector<artifact::Entry>& wanted) {
     Result<artifact::Delivered> brought = made.value().bring(
         wanted, attachment.target_folder, attachment.on_terminal,
-        sparing_for_out(report.job, std::to_string(report.job.value), attachment.taken_at,
+        sparing_for_out(report.job, attachment.word_for(report.job), attachment.taken_at,
                         attachment.follows_links,
                         attachment.is_own ? spec.outputs : std::vector<std::string>(),
                         attachment.typed_outputs, attachment.target_folder));
@@ -665,14 +676,14 @@ Results settle_files(Session& session, const RunReport& report, const Attachment
     voice.complain(made.value().lacking());
     results.complete = results.complete && spec.outputs.empty();
   }
-  report_environments(results.environments, std::to_string(report.job.value), voice);
-  report_withheld(results.withheld, std::to_string(report.job.value), voice);
+  report_environments(results.environments, attachment.word_for(report.job), voice);
+  report_withheld(results.withheld, attachment.word_for(report.job), voice);
   if (results.kept.size() == results.withheld.size()) return results;
   std::string words =
       count_kept(results.kept, staged) + (results.kept.size() == 1 ? " was kept" : " were kept");
   if (!report.peer.empty()) words += " on " + report.peer;
   words += " (" + name_some(results.kept) + "). Fetch with 'gpl get " +
-           std::to_string(report.job.value) +
+           attachment.word_for(report.job) +
            (results.needs_follow_links ? " --follow-links'" : "'");
   voice.say(words + (spec.outputs.empty() ? ", or pass --out next time" : ""));
   return results;

@@ -15,6 +15,7 @@
 #include "gpl/client/private_queue.h"
 #include "gpl/config/configuration.h"
 #include "gpl/config/folders.h"
+#include "gpl/config/job_numbers.h"
 #include "gpl/config/key_file.h"
 #include "gpl/config/membership_file.h"
 #include "gpl/config/private_queue.h"
@@ -241,14 +242,13 @@ class Search {
 
   /// A Python program keeps this name after the queue has become an ordinary peer.
   Found ask_private_queue() {
-    if (!config::find_private_queue(folders_.state) && is_member_) return find_without_ssh();
-    Found found = open_private_queue(folders_, choice_.queue == QueueUse::create, voice_);
+    if (is_member_ && !config::find_private_queue(folders_.state) &&
+        !config::has_jobs_to_import(folders_.state))
+      return find_without_ssh();
+    Found found = open_private_queue(folders_, std::max(choice_.queue, QueueUse::if_present),
+                                     voice_, choice_.is_plain);
     if (!found.ok() || found.value() != nullptr) return found;
-    if (choice_.queue != QueueUse::create)
-      return Error{Code::not_found, "you have no private queue on this machine"};
-    return Error{Code::not_found,
-                 "this work needs a cluster, and gpl starts no private queue because " +
-                     private_queue_obstacle(folders_) + ". See 'gpl worker --help'"};
+    return Error{Code::not_found, "you have no private queue on this machine"};
   }
 
   Found ask_listed() {
@@ -447,7 +447,12 @@ class Search {
 
 Result<std::unique_ptr<Session>> find_cluster(const ClusterChoice& choice,
                                               const config::Folders& folders, const Voice& voice) {
-  if (choice.local) return std::unique_ptr<Session>();
+  const auto open_queue = [&] {
+    return choice.queue == QueueUse::never
+               ? Found(std::unique_ptr<Session>())
+               : open_private_queue(folders, choice.queue, voice, choice.is_plain);
+  };
+  if (choice.local) return open_queue();
   ClusterChoice chosen = choice;
   if (choice.uses_project && choice.peers.empty() && !choice.only_here) {
     Result<std::string> peers = config::project_peers(folders);
@@ -455,9 +460,14 @@ Result<std::unique_ptr<Session>> find_cluster(const ClusterChoice& choice,
     chosen.peers = std::move(peers).value();
   }
   Found found = Search(chosen, folders, voice).find();
-  if (!found.ok() || found.value() != nullptr || choice.queue == QueueUse::never) return found;
-  if (choice.queue == QueueUse::create && !preferred_cluster(folders).empty()) return found;
-  return open_private_queue(folders, choice.queue == QueueUse::create, voice);
+  if (!found.ok() || found.value() != nullptr) return found;
+  if (choice.queue != QueueUse::create) return open_queue();
+  const std::string cluster = preferred_cluster(folders);
+  if (cluster.empty()) return open_queue();
+  if (config::system_worker_access() == config::SystemWorkerAccess::denied)
+    return Error{Code::denied, config::system_worker_access_hint()};
+  return Error{Code::not_found,
+               cluster + ", but this machine has no cluster key. Run 'gpl key set' or 'gpl join'"};
 }
 
 Result<std::unique_ptr<Session>> connect_with(const Proof& proof, const ClusterChoice& choice,
@@ -471,17 +481,12 @@ Result<std::unique_ptr<Session>> need_cluster(const ClusterChoice& choice,
   if (!session.ok() || session.value() != nullptr) return session;
   if (!choice.local && config::system_worker_access() == config::SystemWorkerAccess::denied)
     return Error{Code::denied, config::system_worker_access_hint()};
-  if (choice.local)
-    return Error{Code::not_found, "this command needs a cluster and cannot be used with --local"};
-  const std::string obstacle =
-      choice.queue == QueueUse::create ? private_queue_obstacle(folders) : "";
-  return Error{
-      Code::not_found,
-      "this machine is not in a cluster" +
-          (obstacle.empty() ? "" : ", and gpl starts no private queue because " + obstacle) +
-          ". Create one with 'gpl worker --detach', or join one with 'gpl key set' and 'gpl worker "
-          "--join --detach'. If you have a ticket, run 'gpl join'. On a login node, use 'gpl "
-          "coordinator --detach'. To use a server, run 'gpl init ssh://HOST'"};
+  if (choice.local) return Error{Code::not_found, "you have no private queue on this machine"};
+  return Error{Code::not_found,
+               "this machine is not in a cluster. Create one with 'gpl worker --detach', or join "
+               "one with 'gpl key set' and 'gpl worker --join --detach'. If you have a ticket, run "
+               "'gpl join'. On a login node, use 'gpl coordinator --detach'. To use a server, run "
+               "'gpl init ssh://HOST'"};
 }
 
 }  // namespace gpl::client

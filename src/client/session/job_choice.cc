@@ -6,8 +6,6 @@
 #include <span>
 
 #include "client/session/job_names.h"
-#include "gpl/client/run_folders.h"
-#include "gpl/config/folders.h"
 #include "gpl/core/job_selector.h"
 #include "gpl/core/text.h"
 
@@ -20,8 +18,9 @@ using Which = wire::JobQuery::Which;
 
 Error none_of(const std::string& word, const JobSelector& selector, const JobScope& scope) {
   if (selector.kind == JobSelector::Kind::numbers)
-    return Error{Code::not_found,
-                 "there is no job " + word + ". List jobs with 'gpl status --all'"};
+    return Error{Code::not_found, "there is no job " + word +
+                                      (word.starts_with('L') ? " in this queue" : "") +
+                                      ". List jobs with 'gpl status --all'"};
   return Error{Code::not_found,
                scope.everyone
                    ? "there are no matching jobs"
@@ -43,13 +42,6 @@ std::vector<std::optional<TaskRange>> tasks_chosen(const JobSelector& selector, 
   return chosen.empty() ? std::vector{selector.tasks} : chosen;
 }
 
-/// Local runs and the private queue take their numbers from one counter.
-Result<JobId> find_newest_run(const std::string& word) {
-  const Result<config::Folders> folders = config::user_folders();
-  const auto runs = folders.ok() ? RunFolders::open(folders.value().state) : folders.error();
-  return runs.ok() ? runs.value().newest_named(word) : runs.error();
-}
-
 /// For the words that are single job numbers, as a shell's expansion gives them.
 void prefetch_listings(Session& session, std::span<const std::string> words,
                        const JobScope& scope) {
@@ -67,27 +59,8 @@ bool is_job_name(const std::string& word) {
   return !parse_job_selector(word).ok() && word.find_first_not_of("0123456789,.-L") != word.npos;
 }
 
-Status check_later_run(Session& session, const std::string& word, JobId job,
-                       const JobScope& scope) {
-  using OnLaterRun = JobScope::OnLaterRun;
-  if (!session.is_private_queue() || scope.on_later_run == OnLaterRun::ignore ||
-      (word != "last" && !is_job_name(word)))
-    return success();
-  const Result<JobId> newest = find_newest_run(word);
-  if (!newest.ok())
-    return Error{newest.error().code, "cannot tell whether " + in_quotes(word) +
-                                          " means a local run: " + newest.error().message +
-                                          ". Give the job's number instead"};
-  const JobId later = newest.value();
-  if (later <= job) return success();
-  if (scope.on_later_run == OnLaterRun::refuse)
-    return Error{Code::invalid, in_quotes(word) + " means local run " + local_name(later) +
-                                    ", which is not in the queue. To use " + name_of_job(job) +
-                                    " instead, give its number"};
-  Voice(false).complain("warning: " + in_quotes(word) + " means " + name_of_job(job) +
-                        " here, because the later local run " + local_name(later) +
-                        " is not in the queue");
-  return success();
+bool names_private_jobs(const std::string& word) {
+  return word.starts_with('L') && parse_job_selector(word).ok();
 }
 
 std::uint64_t count_to_run_again(const wire::JobSummary& job) {
@@ -257,17 +230,22 @@ Result<std::vector<ChosenJob>> choose_jobs(Session& session, const std::vector<s
         is_job_name(word) ? selector_by_name(session, word, scope) : parse_job_selector(word);
     if (!selector.ok()) return std::move(selector).error();
     const bool names_tasks = word.find('.') != std::string::npos;
-    Result<std::vector<wire::JobSummary>> jobs = list_jobs(
-        session, queries_of(selector.value(), scope), scope.details || names_tasks, scope.records);
+    // A cluster that was a private queue still has the jobs of that.
+    const bool wants_former = names_private_jobs(word) && !session.is_private_queue();
+    Result<std::vector<wire::JobSummary>> jobs =
+        list_jobs(session, queries_of(selector.value(), scope),
+                  scope.details || names_tasks || wants_former, scope.records);
     if (!jobs.ok()) return std::move(jobs).error();
-    if (!jobs.value().empty())
-      if (Status own = check_later_run(session, word, jobs.value().back().id, scope); !own.ok())
-        return own.error();
+    if (wants_former)
+      std::erase_if(jobs.value(), [](const wire::JobSummary& job) {
+        return !job.is_own || !job.description || !*job.description->requirement.shell;
+      });
     const std::size_t missed = missing.size();
     // Of a range those that there are; one that was named by its number has to be there.
     for (const JobSelector::Range& range : selector.value().ranges)
       if (range.first == range.last && !has(jobs.value(), range.first))
-        missing.push_back(none_of(std::to_string(range.first.value), selector.value(), scope));
+        missing.push_back(none_of((wants_former ? "L" : "") + std::to_string(range.first.value),
+                                  selector.value(), scope));
     const bool is_all = selector.value().kind == JobSelector::Kind::all;
     if (jobs.value().empty() && missing.size() == missed && !(is_all && scope.active)) {
       missing.push_back(none_of(word, selector.value(), scope));

@@ -5,6 +5,9 @@
 #include <algorithm>
 
 #include "gpl/client/text_table.h"
+#include "gpl/config/folders.h"
+#include "gpl/config/job_numbers.h"
+#include "gpl/config/private_queue.h"
 #include "gpl/core/job_selector.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
@@ -108,9 +111,11 @@ Error unknown_job_name(Session& session, const std::string& name) {
 }  // namespace
 
 std::string other_route_hint(Session& session, const std::string& name) {
-  if (session.is_private_queue())
-    return "\na plain 'gpl run' is a local run, which is not in the queue. 'gpl history' lists "
-           "those";
+  if (const std::string state = config::user_folders().value_or({}).state;
+      session.is_private_queue() && config::has_jobs_to_import(state))
+    return "\nsome jobs are not in the queue yet, because they are running or their import has "
+           "failed. See " +
+           config::find_private_queue(state).value_or(state) + "/peer.log";
   if (!session.ssh() && !session.proof()) return "";
   wire::JobFilter filter;
   filter.text = name;

@@ -60,6 +60,8 @@ struct PeerPlace {
   std::optional<auth::KeyPair> device = {};  ///< identifies this machine through every ssh host
   /// Set for the private queue. Starts its peer unless that is running, and returns whether it did.
   std::function<Result<bool>()> start_peer = {};
+  std::string queue_directory = {};  ///< the state directory of that peer
+  bool is_child_peer = false;        ///< it ends with a client; see child_peer.h
 };
 
 /// The places of a PeerPlace in rounds, each tried once a round, and what came of each. Names are

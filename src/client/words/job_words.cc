@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "gpl/client/caller_state.h"
 #include "gpl/client/job_choice.h"
 #include "gpl/client/job_resources.h"
 #include "gpl/client/progress_line.h"
@@ -184,6 +185,7 @@ void add_description(const wire::JobSummary& summary, Lines& lines) {
   lines.add("after", after_words(job.after));
   for (const ServiceUse& use : *job.services) lines.add("service", printable(use.name));
   lines.add("secrets", printable(joined(job.spec.secrets, ", ")));
+  lines.add("withheld", format_withheld(job.spec));
 }
 
 std::string format_copies(const wire::JobCopies& copies) {

@@ -184,6 +184,7 @@ std::vector<ContentId> trees_of(const JobDescription& job) {
   std::vector<ContentId> trees;
   for (const DataSet& set : job.requirement.data)
     if (std::find(trees.begin(), trees.end(), set.tree) == trees.end()) trees.push_back(set.tree);
+  if (!job.spec.variables_tree->empty()) trees.push_back(*job.spec.variables_tree);
   std::erase(trees, job.tree);
   if (!job.tree.empty()) trees.push_back(job.tree);
   return trees;

@@ -72,7 +72,10 @@ using SpecFields = FieldTable<
     Field<&JobSpec::is_generator, rerun>,
     Field<&JobSpec::layout, history, interpreter, notification, build, session, rerun>,
     Field<&JobSpec::omits_project_files, session, rerun>,
-    Field<&JobSpec::needs, history, interpreter, session, rerun>>;
+    Field<&JobSpec::needs, history, interpreter, session, rerun>,
+    Field<&JobSpec::caller, interpreter, session, rerun>,
+    Field<&JobSpec::variables_tree, history, notification, build, rerun>,
+    Field<&JobSpec::offers_stdin>>;
 
 using RequirementFields = FieldTable<
     Field<&Requirement::gpus, session, rerun_merged>,
@@ -101,7 +104,9 @@ using RequirementFields = FieldTable<
     Field<&Requirement::same_path, notification, session, rerun>,
     Field<&Requirement::gpu_code, session, rerun>,
     Field<&Requirement::tools, interpreter, session, rerun_merged>,
-    Field<&Requirement::shell, interpreter, notification, build>>;
+    Field<&Requirement::shell, interpreter, notification, build>,
+    Field<&Requirement::guard_id>,
+    Field<&Requirement::is_lone_call, interpreter>>;
 
 using DescriptionFields = FieldTable<
     Field<&JobDescription::shape, history, rerun>,

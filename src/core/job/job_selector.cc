@@ -66,12 +66,10 @@ Result<JobSelector> parse_job_selector(std::string_view text) {
   if (const auto tasks = text.starts_with("last.") ? parse_numbers(text.substr(5)) : std::nullopt)
     return JobSelector{JobSelector::Kind::last, {}, TaskRange{{tasks->first}, {tasks->second}}};
   if (text == "all") return JobSelector{JobSelector::Kind::all, {}};
-  if (text.size() > 1 && text[0] == 'L' && is_digit(text[1]))
-    return not_a_selector(
-        text,
-        "It identifies a local run, which only 'gpl history', 'gpl get' and 'gpl forget' accept");
+  std::string numbers(text);
+  if (text.starts_with('L')) std::erase(numbers, 'L');
   JobSelector selector;
-  for (const std::string_view each : split(text, ',')) {
+  for (const std::string_view each : split(numbers, ',')) {
     const std::optional<JobSelector::Range> range = parse_range(each);
     if (!range) return not_a_selector(text, "Use a form such as 5, 1-3,8, 5.17, last or all");
     selector.ranges.push_back(*range);

@@ -137,7 +137,7 @@ bool Newcomer::lets_now(const QueuePlace& job, const Requirement& asked, const F
 
 Requirement asked_in_cluster(const Requirement& requirement) {
   Requirement asked = requirement;
-  if (!asked.cpus) asked.cpus = 1;
+  if (!asked.cpus) asked.cpus = asked.reserves_default_cpu() ? 1 : 0;
   return asked;
 }
 

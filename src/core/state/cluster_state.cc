@@ -652,8 +652,8 @@ bool operator==(const JobRecord& a, const JobRecord& b) {
                     job.workers, job.failed_too_often, job.submitted_at_level, job.attempt_peers,
                     job.service, job.awaited_services, job.failure_history, job.earlier_attempts,
                     job.input_copies, job.full_peers, job.builds, job.setups, job.packages,
-                    job.is_awaited, job.is_deferred, job.task_gangs, job.program_builds,
-                    job.oversight, job.rules);
+                    job.import_offset, job.is_awaited, job.is_deferred, job.task_gangs,
+                    job.program_builds, job.oversight, job.rules);
   };
   if (fields(a) != fields(b)) return false;
   if (a.description == nullptr || b.description == nullptr) return a.description == b.description;

@@ -150,6 +150,7 @@ Status apply(State& state, const command::ReplaceReplicas& replace, Effect& effe
 Status apply(State& state, const command::Wake& wake, Effect& effect);
 Status apply(State& state, const command::ChangeRules& change, Effect& effect);
 Status apply(State& state, const command::Evict& evict, Effect& effect);
+Status apply(State& state, const command::Import& part, Effect& effect);
 
 /// Removes a known peer. Its assignments are lost, as in StateChange::lose.
 void remove_peer(State& state, PeerId peer, const Lost& lost, Instant at, Effect& effect);

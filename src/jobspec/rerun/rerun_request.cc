@@ -7,8 +7,11 @@
 #include "gpl/client/callers_python.h"
 #include "gpl/client/fetch_attachment.h"
 #include "gpl/client/private_queue.h"
+#include "gpl/config/caller_variables.h"
 #include "gpl/core/job_fields.h"
+#include "gpl/core/packed_environment.h"
 #include "gpl/jobspec/ignored_options.h"
+#include "gpl/jobspec/input_warnings.h"
 #include "gpl/jobspec/job_attachments.h"
 #include "gpl/slurm/submit/shared_directory.h"
 #include "gpl/slurm/syntax/batch_directives.h"
@@ -88,6 +91,11 @@ Result<JobRequest> original_request(client::Session& session, const Rerun& rerun
   }
   if (needs_shared_directory(job.spec))
     if (Status found = slurm::require_shared_directory(job.spec); !found.ok()) return found.error();
+  if (!job.spec.variables_tree->empty() &&
+      std::ranges::all_of(job.spec.env, is_public_variable, &EnvironmentVariable::name)) {
+    warn_once("the job's variables are no longer stored, so the rerun inherits your current ones");
+    job.spec.variables_tree->clear();
+  }
   // Submission finds the rest again.
   job.tree.clear();
   *job.spec.layout = {};
@@ -145,6 +153,8 @@ Result<JobId> submit_unchanged(client::Session& session, const Rerun& rerun,
                          rerun.tasks,  rerun.after,  client::enclosing_job(),
                          rerun.resumes};
   request.shell = client::shell_for(session);
+  // A job of an earlier release has no PATH of its own.
+  if (*request.shell) *request.caller = CallerState{config::pack_own_variables()};
   const auto made = session.ask_for<wire::Submitted>(request);
   if (!made.ok()) return made.error();
   return made.value().job;

@@ -21,8 +21,10 @@ struct LocalPeer {
   /// Logs an ordinary event.
   std::function<void(const std::string&)> tell = [](const std::string&) {};
   bool is_ephemeral = false;
-  /// Set only in a private queue: see PrivateQueueOptions.
+  /// Set only in a private queue: see config::JobNumbers::reserve_for_queue.
   std::function<Result<JobId>(JobId)> reserve_job_number = {};
+  /// Set only in a private queue that imports jobs: see Importer::start.
+  std::function<bool(std::function<void()>)> start_imports = {};
 
   std::string attempts_folder() const { return state_folder + "/attempts"; }
 };

@@ -55,6 +55,36 @@ void Answering::read_descriptions(const std::vector<JobId>& jobs,
       }));
 }
 
+void Answering::read_with_variables(const std::vector<JobId>& jobs, Duration timeout,
+                                    const std::function<void(JobHistory::Descriptions)>& done) {
+  read_descriptions(jobs, [this, timeout, done](JobHistory::Descriptions read) {
+    struct Round {
+      JobHistory::Descriptions whole;
+      std::size_t awaited = 1;  // 0 once it is over
+    };
+    const auto round = std::make_shared<Round>(std::move(read));
+    const auto finish = [this, round, done] {
+      round->awaited = 0;
+      reading_.cancel();
+      done(std::move(round->whole));
+    };
+    const SessionContext& context = session_.context_;
+    for (auto& [id, description] : round->whole) {
+      const JobRecord* job = context.replicated.known_job(id);
+      if (job == nullptr || description.spec.variables_tree->empty()) continue;
+      ++round->awaited;
+      context.trees.variables.find(
+          *job, true, guarded([round, id, finish](const Result<std::string>& plain) {
+            if (round->awaited == 0) return;
+            if (plain.ok()) (void)restore_variables(round->whole.at(id).spec, plain.value());
+            if (--round->awaited == 0) finish();
+          }));
+    }
+    if (--round->awaited == 0) return finish();
+    reading_ = context.local.loop.after(timeout, finish);
+  });
+}
+
 void Answering::ask_notes(JobId job, const std::vector<PeerId>& peers,
                           std::function<void(const Notes&)> told) const {
   ask_each(peers, wire::AskJobNotes{job}, notes_within, [told = std::move(told)](const Said& said) {

@@ -112,6 +112,10 @@ class Answering {
   /// asked again.
   void read_descriptions(const std::vector<JobId>& jobs,
                          std::function<void(JobHistory::Descriptions)> told);
+  /// The same, with their variables restored. A job whose variables are gone, or do not arrive in
+  /// time, keeps its `variables_tree`.
+  void read_with_variables(const std::vector<JobId>& jobs, Duration timeout,
+                           const std::function<void(JobHistory::Descriptions)>& done);
   /// For what comes back after this may be over.
   template <class F>
   auto guarded(F f) const {

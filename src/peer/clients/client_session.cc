@@ -149,18 +149,21 @@ ClientSession::~ClientSession() {
   ticket_.drop();
   for (const auto& [question, work] : works_) work->end();
   works_.clear();
+  context_.call_owners.forget(number_);
   context_.pulls.release(number_);
 }
 
 net::Connection::Told ClientSession::told() {
-  return {[this](std::string_view payload) { take(payload); },
-          [this](const net::Closing& closing) {
-            static_cast<void>(closing);
-            closed_();
-          },
-          [this](bool high) {
-            if (!high) go_on();
-          }};
+  return {
+      [this](std::string_view payload) { take(payload); },
+      [this](const net::Closing& closing) {
+        if (closing.cause == net::CloseCause::peer || closing.cause == net::CloseCause::cut_short)
+          context_.call_owners.abandon(number_, crosses_network() || !came_from_here());
+        closed_();
+      },
+      [this](bool high) {
+        if (!high) go_on();
+      }};
 }
 
 Status ClientSession::adopted(Result<net::Connection> connection) {
@@ -321,6 +324,10 @@ void ClientSession::greet(const OpenQuestion& question, const wire::Hello& hello
   }
   connection_->set_frame_limit(caller_.rights == Caller::Rights::looking ? observer_frame_bytes
                                                                          : wire::frame_limit_bytes);
+  // An import may take longer than a client waits for the hello.
+  if (const auto& start = context_.local.start_imports;
+      start && start(guarded([this] { connection_->resume(); })))
+    connection_->pause();
 }
 
 /// A false proof leaves the caller with the jobs of its login.
@@ -349,7 +356,8 @@ bool ClientSession::is_from_job() {
   for (int depth = 0; !is_from_job_; ++depth, pid = posix::parent_of(pid).value_or(0))
     if (pid <= 1 || depth == max_depth)
       is_from_job_ = false;
-    else if (posix::process_name(pid) == "gpl-keeper")
+    else if (const auto name = posix::process_name(pid);
+             name == "gpl-keeper" || name == "gpl-guard-host")
       is_from_job_ = true;
   return *is_from_job_;
 }

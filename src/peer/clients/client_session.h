@@ -61,7 +61,7 @@ class ClientSession {
   const std::string& user_name();
   /// By the Unix socket of the peer's own machine.
   bool came_from_here() const { return caller_.submitter.client.empty(); }
-  /// Whether the client process descends from a keeper. A local run has a job number too.
+  /// Whether the client process descends from a keeper, or from the guard of a plain run.
   bool is_from_job();
 
   void answer(const OpenQuestion& question, wire::Answer answer);

@@ -34,14 +34,15 @@ void ClientTrees::check_access(std::vector<ContentId> trees,
   trees.empty() ? done(true) : context_.uploads.has_all(session_.submitter(), trees, done);
 }
 
-void ClientTrees::merge(const TreeOverlay& overlay, PeerId holder,
-                        const std::function<void(Result<ContentId>)>& done) {
+void ClientTrees::store(std::function<Result<ContentId>(artifact::Intake&)> write,
+                        Pool::Length length, const std::function<void(Result<ContentId>)>& done) {
   // The intake protects the new tree from collection until it is pinned.
   const auto writer = std::make_shared<std::optional<artifact::Intake>>();
-  const auto write = [&store = context_.chunks, overlay, writer]() -> Result<ContentId> {
+  const auto work = [&store = context_.chunks, write = std::move(write),
+                     writer]() -> Result<ContentId> {
     Result<artifact::Intake> opened = store.intake();
     if (!opened.ok()) return opened.error();
-    return store_overlay(store, writer->emplace(std::move(opened).value()), overlay);
+    return write(writer->emplace(std::move(opened).value()));
   };
   const auto pin = [this, writer, done](const Result<ContentId>& tree) {
     if (!tree.ok()) return done(tree);
@@ -50,14 +51,45 @@ void ClientTrees::merge(const TreeOverlay& overlay, PeerId holder,
         [writer, done, tree](const Status& pinned) { done(pinned.ok() ? tree : pinned.error()); },
         true);
   };
+  context_.pool.ask(ticket_, work, pin, length);
+}
+
+void ClientTrees::merge(const TreeOverlay& overlay, PeerId holder,
+                        const std::function<void(Result<ContentId>)>& done) {
+  const auto write = [&chunks = context_.chunks, overlay](artifact::Intake& writer) {
+    return store_overlay(chunks, writer, overlay);
+  };
   std::vector<ContentId> trees = {overlay.base, overlay.added};
   std::erase(trees, ContentId());
   context_.pulls.bring_all(std::move(trees), holder, session_.number(),
-                           ticket_.guard([this, write, pin, done](const Status& fetched) {
-                             if (!fetched.ok()) return done(fetched.error());
-                             context_.pool.ask(ticket_, write, pin, Pool::Length::lengthy);
+                           ticket_.guard([this, write, done](const Status& fetched) {
+                             fetched.ok() ? store(write, Pool::Length::lengthy, done)
+                                          : done(fetched.error());
                            }),
                            holder == context_.local.identity.peer);
+}
+
+void ClientTrees::store_variables(const std::string& plain,
+                                  const std::function<void(Result<ContentId>)>& done) {
+  const auto encrypted = context_.variables.encrypt(plain);
+  if (!encrypted.ok()) return done(encrypted.error());
+  const ContentId& id = encrypted.value()->id;
+  if (!awaiting_variables_.contains(id) && (kept_.contains(id) || context_.trees.is_pinned(id)))
+    return done(id);
+  auto& waiting = awaiting_variables_[id];
+  waiting.push_back(done);
+  if (waiting.size() > 1) return;
+  const auto write = [tree = encrypted.value()](artifact::Intake& writer) -> Result<ContentId> {
+    if (Status put = writer.put(tree->content); !put.ok()) return put.error();
+    if (const auto put = writer.put_tree(tree->manifest); !put.ok()) return put.error();
+    if (const auto committed = writer.commit(); !committed.ok()) return committed.error();
+    return tree->id;
+  };
+  store(write, Pool::Length::brief, ticket_.guard([this, id](const Result<ContentId>& tree) {
+    if (tree.ok()) kept_.insert(id);
+    const auto callbacks = awaiting_variables_.extract(id);
+    for (const auto& callback : callbacks.mapped()) callback(tree);
+  }));
 }
 
 void ClientTrees::refuse_as_full(const OpenQuestion& question, const Error& shortage) {

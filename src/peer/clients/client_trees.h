@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -39,6 +40,11 @@ class ClientTrees {
   void merge(const TreeOverlay& overlay, PeerId holder,
              const std::function<void(Result<ContentId>)>& done);
 
+  /// Stores the encrypted result of `encode_variables`, and keeps it likewise. Callbacks for equal
+  /// variables run in order, possibly from within this call.
+  void store_variables(const std::string& plain,
+                       const std::function<void(Result<ContentId>)>& done);
+
   void ask(const OpenQuestion& question, wire::AskChunks& asked);
   void put(wire::PutChunks& asked);
   void put(const wire::PutManifest& asked);
@@ -50,6 +56,8 @@ class ClientTrees {
 
  private:
   TreeIntake& intake();
+  void store(std::function<Result<ContentId>(artifact::Intake&)> write, Pool::Length length,
+             const std::function<void(Result<ContentId>)>& done);
   void start_forward(const Requirement& needs, std::uint64_t bytes);
   bool has_access(const ContentId& tree);
   void find_missing(const OpenQuestion& question, std::vector<ContentId> chunks);
@@ -62,6 +70,7 @@ class ClientTrees {
   std::optional<Error> failed_;             ///< nothing more is taken in until it is told
   std::set<ContentId> kept_;
   std::set<ContentId> of_own_jobs_;  ///< the client may name these after the job has expired
+  std::map<ContentId, std::vector<std::function<void(Result<ContentId>)>>> awaiting_variables_;
   Ticket ticket_;
   ContentId manifest_of_;  ///< the tree whose manifest was asked for last
   std::shared_ptr<const std::string> manifest_;

@@ -5,13 +5,13 @@
 #include <string>
 
 #include "gpl/artifact/chunk_store.h"
-#include "gpl/attempt/salvaged_job.h"
 #include "gpl/wire/client_message.h"
 #include "peer/base/disk_reserve.h"
 #include "peer/base/job_news.h"
 #include "peer/base/local_peer.h"
 #include "peer/base/loop_delay.h"
 #include "peer/base/pool.h"
+#include "peer/clients/jobs/call_owners.h"
 #include "peer/clients/jobs/job_deletion.h"
 #include "peer/clients/output/lingering_followers.h"
 #include "peer/clients/status/queue_counters.h"
@@ -52,6 +52,7 @@
 #include "peer/storage/job_trees.h"
 #include "peer/storage/local_attempts.h"
 #include "peer/storage/recent_uploads.h"
+#include "peer/storage/stored_variables.h"
 #include "peer/storage/tree_intake.h"
 #include "peer/storage/tree_pulls.h"
 
@@ -81,6 +82,7 @@ struct FollowContext {
   EndedAttempts& ended;
   const OutputSources& output_sources;
   const PeerFollowContext& peer_follow;
+  CallOwners& call_owners;
 };
 
 struct WaitContext {
@@ -123,6 +125,7 @@ struct CopyContext {
   JobSecrets& secrets;
   JobTrees& trees;
   LogKeys& log_keys;
+  StoredVariables& variables;
 };
 
 struct CheckpointContext {
@@ -209,6 +212,7 @@ struct StatusContext {
   Lender& lender;
   Checkpoints& checkpoints;
   ResultStore& results;
+  const CallOwners& call_owners;
   std::function<std::string(const Fence&)> attempt_folder;
 };
 
@@ -287,7 +291,6 @@ struct LeaveContext {
   const artifact::ChunkStore& store;
   Pool& pool;
   std::function<std::size_t()> far_followers;
-  attempt::LocalRunWriter write_local_runs;
   std::function<void(std::function<void(Status)>)> leave;
 };
 
@@ -308,6 +311,7 @@ struct TreesContext {
   InputEviction& eviction;
   artifact::ChunkStore& chunks;
   RecentUploads& uploads;
+  StoredVariables& variables;
 };
 
 struct NotificationContext {
@@ -335,6 +339,7 @@ struct SessionContext {
   const Ticket& ticket;
   std::function<bool()> is_settling;
   const TreesContext& trees;
+  CallOwners& call_owners;
   std::function<void(ClientSession&, const OpenQuestion&, wire::Question&)> dispatch;
 };
 

@@ -1,6 +1,4 @@
-// Removes this peer from its cluster, once it has handed over its data or kept it as local runs.
-#include <fcntl.h>
-
+// Removes this peer from its cluster, once it has handed over its data or kept it.
 #include <algorithm>
 #include <cstdint>
 #include <memory>
@@ -14,8 +12,8 @@
 #include "gpl/core/irreplaceable.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
-#include "gpl/posix/file.h"
 #include "peer/clients/answers.h"
+#include "peer/imports/kept_jobs.h"
 #include "peer/results/last_copies.h"
 #include "peer/results/salvage.h"
 #include "peer/results/void_log.h"
@@ -78,7 +76,7 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
 
  private:
   struct Salvaged {
-    std::vector<std::string> run_directories;
+    std::vector<wire::HandingOver::Kept> kept;
     std::set<JobId> values;  ///< the spawned calls among them
   };
 
@@ -269,16 +267,19 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
     context().pool.ask(
         ticket(),
         [holdings = std::exchange(holdings_, {}), &store = context().store,
-         write = context().write_local_runs,
+         directory = context().local.state_folder,
          self = context().local.identity.peer]() -> Result<Salvaged> {
           const auto jobs = select_salvage(holdings, store);
           if (!jobs.ok()) return jobs.error();
           if (jobs.value().empty()) return Salvaged();
-          Result<std::vector<std::string>> runs = write(self, jobs.value());
-          if (!runs.ok()) return runs.error();
-          Salvaged result{std::move(runs).value(), {}};
-          for (const attempt::SalvagedJob& job : jobs.value())
-            if (job.files.contains(attempt::spawned_answer_path)) result.values.insert(job.job);
+          const Result<std::vector<JobId>> ids = keep_jobs(directory, self, jobs.value());
+          if (!ids.ok()) return ids.error();
+          Salvaged result;
+          for (const attempt::SalvagedJob& job : jobs.value()) {
+            const bool has_value = job.files.contains(attempt::spawned_answer_path);
+            result.kept.push_back({ids.value()[result.kept.size()], job.label, has_value});
+            if (has_value) result.values.insert(job.job);
+          }
           return result;
         },
         [this](const Result<Salvaged>& result) { salvaged(result); }, Pool::Length::lengthy);
@@ -286,7 +287,7 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
 
   void salvaged(const Result<Salvaged>& result) {
     if (!result.ok()) return refuse_salvage(result.error().message);
-    run_directories_ = result.value().run_directories;
+    kept_ = result.value().kept;
     last_copies_.exclude_salvaged(result.value().values);
     const ClusterState* state = context().replicated.state();
     if (state != nullptr && lost_with_this_peer(context(), *state).empty()) return leave();
@@ -294,10 +295,10 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
   }
 
   void refuse_salvage(const std::string& reason) {
-    refuse(Error{Code::busy,
-                 "cannot leave the cluster: the results that only this machine has cannot be kept "
-                 "as local runs (" +
-                     reason + "). Try again when that is fixed, or pass --force to delete them"});
+    refuse(
+        Error{Code::busy,
+              "cannot leave the cluster: the results that only this machine has cannot be kept (" +
+                  reason + "). Try again when that is fixed, or pass --force to delete them"});
   }
 
   void leave() {
@@ -306,18 +307,18 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
       const std::vector<std::string> lost = last_copies_.losses();
       for (const std::string& line : lost)
         context().local.note("deleting the last copy of " + line);
-      if (!lost.empty()) answer(wire::HandingOver{0, lost});
+      if (!lost.empty() || !kept_.empty()) answer(wire::HandingOver{0, lost, kept_});
       answer(wire::Done{});
       session().close_after_writing();
     }));
   }
 
-  /// The cluster still has the originals of the local runs.
+  /// The cluster still has the originals of the kept jobs.
   void stay(const Error& error) {
     context().pool.submit(
         ticket(),
-        [directories = run_directories_] {
-          for (const std::string& path : directories) (void)posix::remove_tree_at(AT_FDCWD, path);
+        [directory = context().local.state_folder, kept = kept_] {
+          for (const auto& job : kept) remove_kept_jobs(directory, {job.id});
         },
         [this, error] { refuse(error); }, Pool::Length::lengthy);
   }
@@ -334,7 +335,7 @@ class LeaveAnswer : public AnsweringWith<LeaveContext> {
   bool is_forced_;
   LastCopies last_copies_;
   std::vector<JobHoldings> holdings_;
-  std::vector<std::string> run_directories_;
+  std::vector<wire::HandingOver::Kept> kept_;
   bool has_begun_ = false;
   std::uint64_t remaining_items_ = 0;
   Moment progress_at_;

@@ -17,8 +17,7 @@ class RequestRouter {
   /// `leave` removes this peer from its cluster and reports the result. After a success, the
   /// process exits.
   RequestRouter(const LocalPeer& local, Cluster& cluster, Storage& storage, JobResults& results,
-                Execution& execution, attempt::LocalRunWriter write_local_runs,
-                std::function<void(std::function<void(Status)>)> leave,
+                Execution& execution, std::function<void(std::function<void(Status)>)> leave,
                 const std::function<bool()>& is_settling);
   RequestRouter(const RequestRouter&) = delete;
   RequestRouter& operator=(const RequestRouter&) = delete;
@@ -31,6 +30,7 @@ class RequestRouter {
   void dispatch(ClientSession& session, const OpenQuestion& question, wire::Question& body);
 
   LingeringFollowers lingering_;
+  CallOwners call_owners_;
   ReadBarrier reads_;
   JobDeletion deletion_;
   PoolDrivers pools_;

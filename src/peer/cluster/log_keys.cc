@@ -69,8 +69,7 @@ LogKeys::LogKeys(const LocalPeer& local, const MeshOptions& mesh, ReplicatedStat
 }
 
 bool LogKeys::seal(const ClusterState& state, JobSpec& spec) const {
-  if ((spec.env.empty() && (!spec.calls || spec.calls->empty())) || !needs_log_key(state))
-    return true;
+  if (!spec.calls || spec.calls->empty() || !needs_log_key(state)) return true;
   if (!has_current_key(state.roster())) return false;
   const PublicKey& key = state.roster().log_keys->back().key;
   spec.sealed = key + auth::seal(take_values(spec), auth::key_of_bytes(key));
@@ -91,6 +90,44 @@ bool LogKeys::unseal(const ClusterState& state, JobSpec& spec) {
   if (spec.sealed->empty()) return true;
   const std::optional<std::string> plain = decrypt(state, *spec.sealed);
   return plain && restore_values(spec, *plain).ok();
+}
+
+/// The file has a count, that many readers with their copies of a new secret key, and the data.
+std::string LogKeys::encrypt_file(std::string_view plain) const {
+  constexpr std::size_t max_file_readers = 32;
+  const ClusterState* state = replicated_.known_state();
+  std::vector<PublicKey> keys = state == nullptr ? std::vector{shared_key_}
+                                : has_current_key(state->roster())
+                                    ? std::vector{state->roster().log_keys->back().key}
+                                    : readers(state->roster());
+  keys.resize(std::min(keys.size(), max_file_readers));
+  keys.push_back(own_key_);
+  const auth::KeyPair pair = auth::draw_key_pair();
+  std::string file(1, static_cast<char>(keys.size()));
+  for (const PublicKey& reader : keys) {
+    std::string box = seal_key(pair, reader).box;
+    box.resize(SealedKey::max_box_bytes);
+    file += reader + box;
+  }
+  return file + auth::seal(plain, pair.public_half);
+}
+
+std::optional<std::string> LogKeys::decrypt_file(std::string_view file) {
+  constexpr std::size_t copy_bytes = public_key_bytes + SealedKey::max_box_bytes;
+  const std::size_t end = file.empty() ? 1 : 1 + (static_cast<unsigned char>(file[0]) * copy_bytes);
+  if (file.size() < end) return std::nullopt;
+  if (const ClusterState* state = replicated_.known_state()) open_keys(state->roster());
+  for (std::size_t at = 1; at < end; at += copy_bytes) {
+    const auto reader = pairs_.find(PublicKey(file.substr(at, public_key_bytes)));
+    if (reader == pairs_.end()) continue;
+    Result<std::string> opened =
+        auth::unseal(file.substr(at + public_key_bytes, SealedKey::max_box_bytes), reader->second);
+    if (opened.ok())
+      opened =
+          auth::unseal(file.substr(end), auth::key_pair_of(auth::key_of_bytes(opened.value())));
+    if (opened.ok()) return std::move(opened).value();
+  }
+  return std::nullopt;
 }
 
 std::vector<PublicKey> LogKeys::readers(const Roster& roster) const {

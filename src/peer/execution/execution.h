@@ -81,6 +81,7 @@ class Execution {
   OutputWatch& watch() { return watch_; }
   KeeperCalls& calls() { return calls_; }
   JobPorts& ports() { return ports_; }
+  Mirrors& mirrors() { return mirrors_; }
   FileCopies& file_copies() { return file_copies_; }
   TreeCopies& tree_copies() { return tree_copies_; }
   Replicator& replicator() { return replicator_; }

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "gpl/config/job_environment.h"
+#include "gpl/config/private_queue.h"
 #include "gpl/config/system_worker.h"
 #include "gpl/core/device_visibility.h"
 #include "gpl/peer/identity.h"
@@ -83,9 +84,11 @@ void Lender::probe_machine() {
   deps_.pool.ask(
       ticket_,
       [configured = configuration_, added = added_roots_, lending = lending_,
-       is_ephemeral = deps_.local.is_ephemeral,
-       user = config::is_system_state(deps_.local.state_folder) ? config::RuntimeUser::system_worker
-                                                                : config::RuntimeUser::worker] {
+       is_ephemeral = deps_.local.is_ephemeral, state = deps_.local.state_folder] {
+        const config::RuntimeUser user =
+            config::is_system_state(state)    ? config::RuntimeUser::system_worker
+            : config::is_private_queue(state) ? config::RuntimeUser::private_queue
+                                              : config::RuntimeUser::worker;
         config::Configuration configuration = configured;
         for (const std::string& root : added)
           if (::access(root.c_str(), F_OK) == 0) configuration.environments.push_back(root);

@@ -257,6 +257,7 @@ attempt::SalvagedJob salvaged_job(const JobHoldings& held,
   job.job = held.job.id;
   job.description = abridged(*held.job.description);
   job.submitted_at = held.job.submitted_at;
+  job.started_at = held.job.started_at;
   job.ended_at = held.job.ended_at.value_or(posix::wall_clock());
   job.outcome = held.outcome;
   std::vector<TaskRange> ranges;

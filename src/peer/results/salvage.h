@@ -12,8 +12,8 @@
 #include "peer/storage/job_trees.h"
 #include "peer/storage/local_attempts.h"
 
-/// Selects what a leaving peer keeps as local runs: all that it stores of each task with an
-/// irreplaceable item. Age does not count, because a local run has its own retention time.
+/// Selects what a leaving peer keeps for the private queue: all that it stores of each task with an
+/// irreplaceable item. Age does not count, because the retention time starts again.
 namespace gpl::peer {
 
 /// This peer's items of one job. It refers to nothing else, so any thread can use it.

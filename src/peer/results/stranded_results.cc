@@ -7,6 +7,7 @@
 
 #include "gpl/core/irreplaceable.h"
 #include "peer/base/job_news.h"
+#include "peer/imports/kept_jobs.h"
 #include "peer/results/void_log.h"
 
 namespace gpl::peer {
@@ -24,7 +25,7 @@ bool is_checkpoint_recovered(const ClusterState& state, const JobRecord& job,
          });
 }
 
-/// Without the job's name and submission time, its local run neither hides nor replaces another.
+/// Without the job's name and submission time, the kept job neither hides nor replaces another.
 void mark_discarded(JobRecord& job) {
   JobDescription description = *job.description;
   description.spec.name = "discarded-job-" + std::to_string(job.id.value);
@@ -43,15 +44,11 @@ bool is_stranded_uncollected(const ClusterState& state, const ResultStore& resul
 }
 
 StrandedResults::StrandedResults(const LocalPeer& local, Cluster& cluster, Storage& storage,
-                                 ResultStore& results, attempt::LocalRunWriter write_local_runs)
-    : local_(local),
-      cluster_(cluster),
-      storage_(storage),
-      results_(results),
-      write_local_runs_(std::move(write_local_runs)) {
+                                 ResultStore& results)
+    : local_(local), cluster_(cluster), storage_(storage), results_(results) {
   cluster.events().tick.subscribe(ticket_, [this] { reconcile(); });
   cluster.events().joining_epoch.subscribe(ticket_, [this](std::uint64_t epoch, Status& may_join) {
-    if (!write_local_runs_ || local_.is_ephemeral) return;
+    if (local_.is_ephemeral) return;
     const Status held = hold_logged_items(local_.state_folder, epoch, storage_.store());
     if (held.ok()) return;
     const Code code = held.error().code;
@@ -65,7 +62,7 @@ StrandedResults::StrandedResults(const LocalPeer& local, Cluster& cluster, Stora
 
 void StrandedResults::reconcile() {
   const ClusterState* state = cluster_.replicated().known_state();
-  if (state == nullptr || is_busy_ || state->epoch() == checked_epoch_ || !write_local_runs_ ||
+  if (state == nullptr || is_busy_ || state->epoch() == checked_epoch_ ||
       !cluster_.consensus().has_caught_up() || !storage_.attempts().complete())
     return;
   // Attempts that were running are stopped and collected first.
@@ -129,14 +126,14 @@ void StrandedResults::salvage(std::uint64_t epoch, Result<std::vector<JobHolding
   }
   storage_.pool().ask(
       ticket_,
-      [holdings = std::move(holdings), &store = storage_.store(), write = write_local_runs_,
-       directory = local_.state_folder, epoch, releases,
-       self = local_.identity.peer]() -> Result<std::vector<JobId>> {
+      [holdings = std::move(holdings), &store = storage_.store(), directory = local_.state_folder,
+       epoch, releases, self = local_.identity.peer]() -> Result<std::vector<JobId>> {
         const auto jobs = select_salvage(holdings, store);
         if (!jobs.ok()) return jobs.error();
         if (!jobs.value().empty())
-          if (const auto runs = write(self, jobs.value()); !runs.ok()) return runs.error();
-        // If the release fails, the next start creates duplicate runs.
+          if (const auto ids = keep_jobs(directory, self, jobs.value()); !ids.ok())
+            return ids.error();
+        // If the release fails, the next start keeps them twice.
         if (releases) (void)release_held_items(directory, epoch, store);
         std::vector<JobId> kept;
         for (const attempt::SalvagedJob& job : jobs.value()) kept.push_back(job.job);
@@ -147,7 +144,7 @@ void StrandedResults::salvage(std::uint64_t epoch, Result<std::vector<JobHolding
 }
 
 void StrandedResults::retry_later(const Error& error) {
-  local_.note("cannot keep the results of discarded jobs as local runs yet: " + error.message);
+  local_.note("cannot keep the results of discarded jobs yet: " + error.message);
   retry_ = local_.loop.after(seconds(600), [this] { checked_epoch_ = 0; });
 }
 
@@ -157,7 +154,7 @@ void StrandedResults::remove_originals(const Result<std::vector<JobId>>& kept) {
   const ClusterState* state = cluster_.replicated().known_state();
   for (const JobId job : kept.value()) {
     local_.note("the recovered cluster does not know the latest results of " + name_of_job(job) +
-                ". They are now a local run: see 'gpl history' on this machine");
+                ". They are now in the private queue: see 'gpl history' on this machine");
     if (state == nullptr || !is_forgotten(*state, job)) continue;
     results_.remove_job(job, {}, ticket_.guard([this](const Status& removed) {
       if (!removed.ok()) local_.note(removed.error().message);

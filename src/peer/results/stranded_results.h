@@ -1,6 +1,5 @@
 #pragma once
 
-#include "gpl/attempt/salvaged_job.h"
 #include "peer/base/local_peer.h"
 #include "peer/base/pool.h"
 #include "peer/cluster/cluster.h"
@@ -15,12 +14,11 @@ bool is_stranded_uncollected(const ClusterState& state, const ResultStore& resul
                              const LocalAttempt& attempt);
 
 /// `gpl peers recover` discards the jobs that the recovered peer did not know, so no request can
-/// reach their results. This turns the irreplaceable ones into local runs. Used on the loop's
+/// reach their results. This keeps the irreplaceable ones for the private queue. Used on the loop's
 /// thread.
 class StrandedResults {
  public:
-  StrandedResults(const LocalPeer& local, Cluster& cluster, Storage& storage, ResultStore& results,
-                  attempt::LocalRunWriter write_local_runs);
+  StrandedResults(const LocalPeer& local, Cluster& cluster, Storage& storage, ResultStore& results);
   StrandedResults(const StrandedResults&) = delete;
   StrandedResults& operator=(const StrandedResults&) = delete;
 
@@ -34,7 +32,6 @@ class StrandedResults {
   Cluster& cluster_;
   Storage& storage_;
   ResultStore& results_;
-  attempt::LocalRunWriter write_local_runs_;
   std::uint64_t checked_epoch_ = 0;
   bool is_busy_ = false;
   posix::Timer retry_;

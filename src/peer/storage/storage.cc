@@ -67,6 +67,12 @@ Storage::Storage(const LocalPeer& local, Cluster& cluster, const auth::KeyPair& 
                     data_.collect(DataSets::Need::limits, std::move(done), std::move(unwanted));
                   }},
              cluster.events()),
+      variables_({.pool = pool_,
+                  .store = store_,
+                  .trees = trees_,
+                  .mesh = cluster.mesh(),
+                  .far = cluster.far(),
+                  .keys = cluster.log_keys()}),
       data_({.local = local,
              .pool = pool_,
              .replicated = cluster.replicated(),

@@ -22,6 +22,7 @@
 #include "peer/storage/local_attempts.h"
 #include "peer/storage/recent_uploads.h"
 #include "peer/storage/staging.h"
+#include "peer/storage/stored_variables.h"
 #include "peer/storage/tree_intake.h"
 #include "peer/storage/tree_pulls.h"
 
@@ -55,6 +56,7 @@ class Storage {
   RecentUploads& uploads() { return uploads_; }
   TreePulls& pulls() { return pulls_; }
   JobTrees& trees() { return trees_; }
+  StoredVariables& variables() { return variables_; }
   DataSets& data() { return data_; }
   InputEviction& eviction() { return eviction_; }
 
@@ -82,6 +84,7 @@ class Storage {
   std::deque<FarSessions> lanes_;  ///< further connections for large pulls
   TreePulls pulls_;
   JobTrees trees_;
+  StoredVariables variables_;
   DataSets data_;
   InputEviction eviction_;
   Ticket ticket_;

@@ -31,6 +31,15 @@ Result<Pipe> make_pipe() {
   return Pipe{Fd(ends[0]), Fd(ends[1])};
 }
 
+ssize_t peek_pipe(int pipe, std::span<char> buffer, int capacity_bytes) {
+  const Result<Pipe> copy = make_pipe();
+  if (!copy.ok()) return -1;
+  for (const int each : {pipe, copy.value().write.get()})
+    if (::fcntl(each, F_GETPIPE_SZ) < capacity_bytes) ::fcntl(each, F_SETPIPE_SZ, capacity_bytes);
+  const ssize_t count = ::tee(pipe, copy.value().write.get(), buffer.size(), SPLICE_F_NONBLOCK);
+  return count > 0 ? ::read(copy.value().read.get(), buffer.data(), buffer.size()) : count;
+}
+
 Fd make_memory_file() { return Fd(::memfd_create("gpl", MFD_CLOEXEC)); }
 
 Fd reopen(int descriptor, int flags) {

@@ -1,6 +1,7 @@
 #include "gpl/posix/process_info.h"
 
 #include <fcntl.h>
+#include <sched.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -129,6 +130,18 @@ bool handles_signal(pid_t pid, int number) {
          (std::strtoull(&status[at + label.size()], nullptr, 16) >>
               static_cast<unsigned>(number - 1) &
           1U) != 0;
+}
+
+bool shares_surroundings(pid_t pid) {
+  for (const std::string name : {"ns/pid", "ns/mnt", "ns/net", "ns/user"}) {
+    std::error_code unknown;
+    const std::string own = std::filesystem::read_symlink("/proc/self/" + name, unknown);
+    if (!unknown && own != read_proc_link(pid, name)) return false;
+  }
+  cpu_set_t own;
+  cpu_set_t other;
+  return ::sched_getaffinity(0, sizeof own, &own) != 0 ||
+         ::sched_getaffinity(pid, sizeof other, &other) != 0 || CPU_EQUAL(&own, &other);
 }
 
 }  // namespace gpl::posix

@@ -25,6 +25,11 @@ Result<Pipe> make_pipe() {
   return Pipe{Fd(ends[0]), Fd(ends[1])};
 }
 
+ssize_t peek_pipe(int, std::span<char>, int) {
+  errno = ENOSYS;
+  return -1;
+}
+
 Fd make_memory_file() {
   const char* configured = std::getenv("TMPDIR");  // may be on a network
   for (const char* directory : {"/tmp", configured, "/var/tmp"}) {

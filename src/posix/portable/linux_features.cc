@@ -17,6 +17,7 @@ namespace gpl::posix {
 
 bool enter_mount_namespace() { return false; }
 bool can_create_mounts() { return false; }
+bool shares_surroundings(pid_t) { return true; }
 bool enter_grafted_namespace(pid_t, const DirectoryGraft&) {
   errno = ENOSYS;
   return false;

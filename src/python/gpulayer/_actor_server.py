@@ -18,8 +18,8 @@ from typing import Any, Callable
 from . import _segments
 from ._actor_calls import CallScheduler, Context
 from ._actor_loop import MainThread
-from ._actor_messages import (CALL, CLOSE, CREDIT, DROP, FILE, HELLO, RECEIVED, SOCKET_NAME, STOP, STREAM,
-                              Connection, Message, Outgoing)
+from ._actor_messages import (CALL, CLOSE, CREDIT, DROP, FILE, HELLO, RECEIVED, STOP, STREAM, Connection, Message,
+                              Outgoing)
 from ._errors import Error
 from ._futures import RAISED
 
@@ -51,17 +51,15 @@ class ActorServer:
     Calls are numbered, and answers and items are kept until the program confirms them. After a lost connection, each
     call therefore still runs exactly once, and each item arrives exactly once.
 
-    A keeper passes a listening socket as `listener` or as stdin. Without a cluster, the program listens in `directory`.
+    A keeper passes a listening socket as `listener` or as stdin.
     """
 
-    def __init__(self, directory: str | None, listener: int | None, shared: str | None,
+    def __init__(self, listener: int | None, shared: str | None,
                  encode_error: Callable[[BaseException], bytes], after_call: Callable[[], None]) -> None:
-        self._directory, self._context = directory, Context(shared, encode_error, after_call)
-        self._listener: socket.socket | None = None
-        if directory is None:
-            self._listener = socket.socket(fileno=take_stdin() if listener is None else listener)
-            self._listener.settimeout(_ACCEPT_SECONDS)
-            _listeners.add(self._listener)
+        self._context = Context(shared, encode_error, after_call)
+        self._listener = socket.socket(fileno=take_stdin() if listener is None else listener)
+        self._listener.settimeout(_ACCEPT_SECONDS)
+        _listeners.add(self._listener)
         self._identity, self._main = os.urandom(8).hex(), MainThread()
         self._is_closed = self._has_raised = False
         self._send_lock = threading.Lock()
@@ -129,24 +127,16 @@ class ActorServer:
             if since is not None and time.monotonic() - since > _MAX_UNCONNECTED_SECONDS:
                 self._unconnected_since = time.monotonic()
                 self._main.post(self._close_if_unconnected)
-        if self._listener:
-            self._listener.close()
+        self._listener.close()
 
     def _next_connection(self) -> Connection | None:
         try:
-            if self._listener:
-                return Connection(self._listener.accept()[0])
-            if self._directory:
-                path, self._directory = os.path.join(self._directory, SOCKET_NAME), None
-                connected = socket.socket(socket.AF_UNIX)
-                connected.connect(path)
-                return Connection(connected)
+            return Connection(self._listener.accept()[0])
         except socket.timeout:
             return None
         except OSError:
-            pass
-        time.sleep(_ACCEPT_SECONDS)
-        return None
+            time.sleep(_ACCEPT_SECONDS)
+            return None
 
     def _close_if_unconnected(self) -> None:
         if not self._connection:

@@ -95,6 +95,7 @@ class Writer:
         self.segments: dict[str, _segments.Segment] = {}  # by name
         self.futures: list[Future[Any]] = []
         self.stored: list[Stored] = []
+        self.used: set[Any] = set()  # the functions and classes in the arguments
 
     def _reduce(self, thing: Any) -> Any:
         if isinstance(thing, Future):
@@ -114,6 +115,7 @@ class Writer:
             return scalar, {}
         if id(value) not in self._large:
             serialized = _values.Serialized(value, what, self._packs, reduce=self._reduce, finds_mutable=has_company)
+            self.used |= serialized.used
             if serialized.size < self._max_inline_bytes:
                 return b"".join(serialized.pieces), serialized.mutable
             try:
@@ -141,6 +143,7 @@ class Writer:
         if not _are_independent({**parts, "": (b"", constants.mutable)}):
             return None
         self.segments.update(shared.segments)
+        self.used |= shared.used
         if constants.joined is None:
             return pickle.dumps({**{name: part for name, (part, _) in parts.items()}, **constants.parts},
                                 _pickling.PROTOCOL)

@@ -79,6 +79,10 @@ def words_of(options: Mapping[str, Any]) -> list[str]:
     return words
 
 
+class PrivateJob(int):
+    """The number of a job in the private queue. A cluster may have another job with that number."""
+
+
 def peers_option(peers: str | None) -> list[str]:
     return [f"--peers={peers}"] if peers else []
 

@@ -9,7 +9,7 @@ import threading
 import time
 from typing import Any, Callable, Hashable, Mapping, Tuple
 
-from . import _arguments, _futures, _jobs, _pickling, _waits
+from . import _arguments, _futures, _globals, _jobs, _waits
 from ._futures import FAILED, Future
 
 _MAX_CALLS = 4096  # of one job
@@ -143,7 +143,7 @@ def submit(function: Any, options: Mapping[str, Any], arguments: _jobs.Arguments
     record, = writer.records([arguments])
     if writer.segments or writer.futures:
         return None
-    pickled = _pickling.dumps(function, "the function")
+    pickled = _globals.function_record(function, "the function", writer.used)
     # A batch keeps its context alive, so these ids are unique.
     key = (pickled, id(context.program), id(context.variables), id(context.link)), repr(context.words)
     return _coalescer(os.getpid()).add(key, record, lambda: _Batch(function, pickled, options, context))

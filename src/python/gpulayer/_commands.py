@@ -7,7 +7,7 @@ import subprocess
 import warnings
 from typing import Any, Sequence
 
-from ._binary import Cluster, peers_option, program, variables, words_of
+from ._binary import Cluster, PrivateJob, peers_option, program, variables, words_of
 from ._errors import Error
 
 
@@ -77,10 +77,10 @@ class Job:
 
 
 def job(id: int | str, *, peers: str | None = None) -> Job:
-    """Look up a job by its number, its name or "last". A local run, such as "L3", supports only result and get."""
+    """Look up a job by its number, its name or "last". "L3" is job 3 of the private queue."""
     if isinstance(id, str) and id.startswith("L") and id[1:].isdigit():
-        local_run: Any = id
-        return Job(local_run)
+        id = PrivateJob(id[1:])
+    peers = "private://" if isinstance(id, PrivateJob) else peers
     return Job(json.loads(_gpl("status", "--json", *peers_option(peers), id))["jobs"][0]["job"])._through(peers)
 
 

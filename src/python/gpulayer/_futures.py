@@ -133,7 +133,7 @@ class Future(concurrent.futures.Future, Generic[T]):
 
     @property
     def job(self) -> int | None:
-        """The job number, or None without a cluster. Waits until the cluster has accepted the call."""
+        """The job number, or None if no command can reach it. Waits until the cluster has accepted the call."""
         return self._number.wait() if self._number else None
 
     def _belong_to(self, number: JobNumber | None) -> None:

@@ -38,7 +38,7 @@ class Stream(Generic[T_co]):
 
     @property
     def job(self) -> int | None:
-        """The number of the job that runs the generator, or None without a cluster."""
+        """The number of the job that runs the generator, or None as for a Future."""
         return self._number.wait() if self._number else None
 
     def __iter__(self) -> Stream[T_co]:

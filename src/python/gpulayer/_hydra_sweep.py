@@ -5,7 +5,6 @@ import concurrent.futures
 import copy
 import logging
 import os
-import re
 import sys
 from typing import Any, Sequence
 
@@ -62,9 +61,8 @@ class _Run:
         for key, value in self.directory.prepare(hydra.output_subdir or f"{hydra.job.name}.log").items():
             own = options.get(key) or []
             options[key] = [*(own if isinstance(own, list) else [own]), value]
-        variables = os.environ.keys() & re.findall(r"\$\{oc\.env:\s*(\w+)", str(self.outcome.cfg))
         config = _pickling.dumps(self._config, "the configuration")
-        arguments = application, config, self.directory.on_worker, sorted(variables)
+        arguments = application, config, self.directory.on_worker
         return _future_of(_hydra_task.hydra_run, options, arguments, {})
 
     def finish(self, future: Any) -> None:

@@ -6,7 +6,7 @@ import inspect
 import logging
 import os
 import sys
-from typing import Any, Iterator, Sequence
+from typing import Any, Iterator
 
 from hydra import version
 from hydra._internal.config_search_path_impl import ConfigSearchPathImpl
@@ -19,7 +19,7 @@ from hydra.types import HydraContext
 from omegaconf import OmegaConf, read_write
 from omegaconf.basecontainer import BaseContainer
 
-from . import _pickling, _run_directory
+from . import _globals, _pickling, _run_directory
 from ._errors import Error, SerializationError
 
 # The scan executes each plugin's module again. A configuration that was loaded before it would have outdated classes,
@@ -74,7 +74,7 @@ class Application:
     def __init__(self, context: Any, function: Any, root: str, sweep: Any) -> None:
         self._flags = _flags_of(sweep)
         wrapper, self._depth = _find_wrapper(function)
-        self._wrapper = _pickling.dumps(wrapper, "the task function")
+        self._wrapper = _globals.function_record(wrapper, "the task function", ())
         self._callbacks, self._resolvers = context.callbacks, _custom_resolvers()
         base = getattr(version, "VersionBase", None)  # Hydra 1.4 deprecates version_base.
         self._name, self._version = JobRuntime.instance().get("name"), base() if base else None
@@ -84,7 +84,9 @@ class Application:
     def restore(self) -> tuple[Any, Any]:
         """Set up Hydra in this process. Returns the task function and its HydraContext."""
         try:
-            function = _pickling.loads(self._wrapper)
+            pickled, changes = _globals.split_record(self._wrapper)
+            function = _pickling.loads(pickled)
+            _globals.apply(changes)
         except SystemExit:
             raise Error("the script exited while the worker imported it. Move the call of the Hydra application under "
                         '`if __name__ == "__main__":`') from None
@@ -131,22 +133,14 @@ class Application:
 _received_resolvers: set[str] = set()  # A warm interpreter has those of an earlier sweep.
 
 
-def hydra_run(application: Application, pickled_config: bytes, directory: _run_directory.OnWorker,
-              variables: Sequence[str]) -> Any:
-    """Return the task's value, or raise its exception.
-
-    `variables` are those of the caller's environment that the configuration refers to.
-    """
+def hydra_run(application: Application, pickled_config: bytes, directory: _run_directory.OnWorker) -> Any:
+    """Return the task's value, or raise its exception."""
     function, context = application.restore()
     config = _pickling.loads(pickled_config)  # Its classes may be those of the script, which `restore` imports.
     with read_write(config.hydra):
         config.hydra.runtime.cwd = os.getcwd()
         config.hydra.sweep.dir = os.path.abspath(directory.sweep) if directory.is_absolute else directory.sweep
         config.hydra.sweep.subdir = directory.subdir
-    for name in variables:
-        if name not in os.environ and name not in config.hydra.job.env_set:
-            print(f"gpl: warning: the configuration refers to ${name}, which this job does not inherit. "
-                  f"Add 'hydra.launcher.env=[{name}]'", file=sys.stderr)
     try:
         with application.as_single_run(config):
             outcome = run_job(task_function=function, config=config, job_dir_key="hydra.sweep.dir",

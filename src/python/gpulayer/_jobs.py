@@ -6,7 +6,7 @@ import functools
 import threading
 from typing import Any, Callable, Mapping, NamedTuple, Sequence, Tuple
 
-from . import _arguments, _binary, _futures, _lineage, _link, _pickling, _program, _segments, _streams
+from . import _arguments, _binary, _futures, _globals, _lineage, _link, _pickling, _program, _segments, _streams
 from ._errors import Error
 from ._futures import FAILED, RAISED, VALUE
 
@@ -37,7 +37,7 @@ class Context(NamedTuple):
     program: _program.Program
     words: list[str]
     variables: Mapping[str, str]
-    link: _link.Link | None  # if one to a cluster is open
+    link: _link.Link | None  # if one is open
 
 
 def context_for(options: Mapping[str, Any]) -> Context:
@@ -61,25 +61,19 @@ class _Submission:
                              _needs(words) <= {("--cpus", "1"), *_needs(outer_options)})
         self.writer = _arguments.Writer()
         what = "the class" if is_actor and "generator" not in extra else "the function"
-        self.records = records or [_pickling.dumps(function, what),
-                                   *self.writer.records(arguments)]
-        self.link = link or _link.link_for(options, is_actor, is_detached)
-        if is_detached and not self.link.has_cluster:
-            self.link.abandon()
-            if outer_options is not None:
-                raise Error("spawn() needs a cluster, but this job's calls run locally, as they do on an ephemeral "
-                            "worker. Spawn the call from the main program, or use submit()")
-            raise Error("spawn() needs a cluster, because a local call ends with this program. Start one with "
-                        "'gpl worker --detach' and do not pass local=True, or use submit()")
+        if not records:
+            calls = self.writer.records(arguments)
+        self.records = records or [_globals.function_record(function, what, self.writer.used), *calls]
+        self.link = link if link and not is_detached else _link.link_for(options, is_detached)
         shared = _segments.offer()
         self.calls = _link.Calls(len(arguments), answer, self.writer, shared[1])
         name = getattr(function, "__qualname__", type(function).__name__)
-        stores = bool(extra.get("pipelines")) and self.link.has_cluster and self.is_staged
+        stores = bool(extra.get("pipelines")) and not self.link.is_private and self.is_staged
         self.header = {**program.header, "options": words, "shared": shared, "stores": stores}
         if is_detached:
             self.header.update(shared=None, stores=True, detached=True)
         if is_actor:
-            self.header["actor"] = None if self.link.has_cluster else extra["actor"]
+            self.header["actor"] = None
             self.header.update({key: extra[key] for key in ("generator", "concurrency", "restarts") if key in extra})
             name += " (stream)" if "generator" in extra else " (actor)"
         self.request: dict[str, Any] = {
@@ -92,9 +86,9 @@ class _Submission:
             "header": self.header, **extra}
         if changes := self.link.changes_in(variables):
             self.request["variables"] = changes
-        if "generator" in extra and self.link.has_cluster:  # This format has a socket too, and a warm interpreter.
+        if "generator" in extra:  # This format has a socket too, and a warm interpreter.
             self.request["stream"] = self.request.pop("actor")
-        if options.get("stream") and self.link.has_cluster and len(arguments) == 1 and not (is_actor or records):
+        if options.get("stream") and len(arguments) == 1 and not (is_actor or records):
             self.calls.offer = _streams.Offer(self.writer.segments)
             self.header["stream"], self.request["stream"] = self.calls.offer.token, self.calls.offer.directory
 
@@ -103,7 +97,7 @@ class _Submission:
         if not self.request.get("pipelines"):  # The caller is going to wait for the answers.
             _futures.avoid_deadlock(awaited)
         pending = [future for future in awaited if not future.done()]
-        if not pending or not self.link.has_cluster or self.may_run_here:
+        if not pending or self.may_run_here:
             return self._send()
         # This first request only fixes the job's files, and checks its options.
         self.link.submit(self.request, [], self.calls)
@@ -145,7 +139,6 @@ class _Submission:
             if failure and len(self.records) == 2:
                 self._fail(failure)
                 if "resumes" not in self.request:
-                    self.link.abandon()
                     self.calls.tell(_link.QUEUED, 0, b"")
                     self.calls.tell(_link.ENDED, 0, b"")
                 return
@@ -181,7 +174,6 @@ def submit(function: Any, options: Mapping[str, Any], arguments: Sequence[Argume
         calls.accepted.wait()
     except BaseException:
         calls.cancel()
-        submission.link.abandon()
         raise
     if calls.refusal and not calls.is_busy:
         raise calls.refusal

@@ -14,7 +14,6 @@ import struct
 import subprocess
 import sys
 import threading
-import weakref
 from typing import Any, Mapping
 
 from . import _binary, _futures, _ssh, _streams, _values, _waits
@@ -53,7 +52,7 @@ class Calls:
                 sys.stderr.flush()
         elif kind in (TAKEN, QUEUED):
             if kind == TAKEN:
-                self.number.value = number or None
+                self.number.value = self.link.job_number(number)
                 self.number.known.set()
             self.accepted.set()
         elif kind == LACKS_VALUES:
@@ -92,15 +91,16 @@ class Calls:
             answer(number, kind, data)
 
 
-def _cluster_of(words, variables):
+def _cluster_of(words, variables, is_private):
     """Only the commands that submit have --no-default. The others avoid a project's peers by running outside it."""
     pairs = list(zip(words, words[1:]))
     disabled = {key.strip() for flag, keys in pairs if flag == "--no-default" for key in keys.split(",")}
-    return _binary.Cluster(dict(pairs).get("--peers"), "/" if disabled & {"peers", "all"} else os.getcwd(), variables)
+    return _binary.Cluster("private://" if is_private else dict(pairs).get("--peers"),
+                           "/" if disabled & {"peers", "all"} else os.getcwd(), variables)
 
 
 class Link:
-    """Without a cluster it runs one job itself, and ends."""
+    """One such process."""
 
     def __init__(self, words, variables):
         self.jobs, self.numbers, self.outbox, self.lives = {}, itertools.count(1), queue.SimpleQueue(), True
@@ -109,9 +109,10 @@ class Link:
         greeted = concurrent.futures.Future()
         threading.Thread(target=self._live, args=([_binary.program(), "python", "--serve", *words], variables, greeted),
                          name="gpulayer", daemon=True).start()
-        self.has_cluster, greeting = greeted.result()
-        self.queue_options = greeting["queue_options"]  # None unless a private queue could take the work
-        self.cluster = _cluster_of(words, variables)
+        self.is_private = greeted.result() > 0
+        # No command can reach the jobs of a peer that ends with this program.
+        self.job_number = (int, _binary.PrivateJob, lambda _: None)[greeted.result()]
+        self.cluster = _cluster_of(words, variables, self.is_private)
         self.variables = variables
         threading.Thread(target=self._speak, name="gpulayer", daemon=True).start()
 
@@ -140,7 +141,7 @@ class Link:
                             f"'{command[0]} python --install'")
         except Exception as error:
             return greeted.set_exception(error)
-        greeted.set_result((hello[2] == 1, greeting))
+        greeted.set_result(hello[2])
         self._listen()
 
     def _read(self):
@@ -169,8 +170,7 @@ class Link:
         while self.jobs:
             self.jobs.popitem()[1].tell(ENDED, 0, why)
         if left:
-            subprocess.run([self.process.args[0], "cancel", *self.process.args[3:], *left], env=_binary.variables(),
-                           stdin=subprocess.DEVNULL, capture_output=True)
+            self.cluster.run("cancel", *left, capture_output=True)
 
     def _speak(self):
         with contextlib.suppress(BrokenPipeError):  # which _listen tells
@@ -200,7 +200,7 @@ class Link:
             number = request["id"] = next(self.numbers)
             self.jobs[number], calls.link = calls, self
             calls.number.request = self, number
-            calls.cancel = (lambda: self._send({"cancel": number})) if self.has_cluster else self.process.terminate
+            calls.cancel = lambda: self._send({"cancel": number})
         try:
             self._send(request, records, may_block=threading.current_thread() is threading.main_thread())
         except UnicodeError:
@@ -211,13 +211,7 @@ class Link:
 
     def report_wait(self, token, requests):
         """The wait `token` lasts until one of these requests makes progress. Without requests, it is over."""
-        if self.has_cluster:
-            self._send({"wait": token, "for": requests})
-
-    def abandon(self):
-        """No job will be submitted after all. Only a link without a cluster waits for one."""
-        if not self.has_cluster:
-            self.process.terminate()
+        self._send({"wait": token, "for": requests})
 
     def release(self, job):
         """Let the cluster delete a stored result. This is safe in a finalizer."""
@@ -233,64 +227,36 @@ class Link:
 
 
 _links: dict[Any, Link] = {}
-_lone: list[Link] = []
-_lone_actors: weakref.WeakSet[Link] = weakref.WeakSet()
 _lock = threading.Lock()
 
 
 def has_links():
     """Whether this process has made remote calls."""
-    return bool(_links or _lone or _lone_actors)
+    return bool(_links)
 
 
-def _key_for(options):
+def _key_for(options, is_detached=False):
     words = [*(["--local"] if options.get("local") else []), *(["--peers", options["peers"]] if options.get("peers") else [])]
     if "no_default" in options:
         words += _binary.words_of({"no_default": options["no_default"]})
-    return os.getpid(), tuple(words)
+    return os.getpid(), tuple(words + ["--detach"] * is_detached)
 
 
 def open_link_for(options):
-    """Return the link to a cluster that `link_for` would reuse, or None."""
+    """Return the link that `link_for` would reuse, or None."""
     link = _links.get(_key_for(options))
     return link if link and link.lives else None
 
 
-def _needs_queue(link: Link, options: Mapping[str, Any], is_detached: bool) -> bool:
-    if link.queue_options is None:
-        return False
-    return is_detached or any(options.get(name.replace("-", "_")) for name in link.queue_options)
-
-
-def link_for(options, is_actor=False, is_detached=False):
-    key, private = _key_for(options), _key_for({**options, "peers": "private://"})
+def link_for(options, is_detached=False):
+    """Spawned calls have their own link, because the peer of the other one may end with this program."""
+    key = _key_for(options, is_detached)
     with _lock:
-        if key in _links and _links[key].lives:
-            return _links[key]
-        queue_link = None if options.get("peers") else _links.get(private)
-        if queue_link and queue_link.lives and _needs_queue(queue_link, options, is_detached):
-            return queue_link
-        # Without a queue, as many at a time as there are processors.
-        _lone[:] = [link for link in _lone if link.lives]
-        if not is_actor and len(_lone) >= max(os.cpu_count() or 1, 2):
-            _lone.pop(0).process.wait()
-        if not options.get("local"):
-            _ssh.log_in(options.get("peers"))
-        link = Link(key[1], _binary.shared_variables())
-        if _needs_queue(link, options, is_detached):
-            local = link
-            try:
-                link, key = Link(private[1], _binary.shared_variables()), private
-            finally:
-                local.abandon()
-            link.queue_options = local.queue_options
-        if link.has_cluster:
-            _links[key] = link
-        elif is_actor:
-            _lone_actors.add(link)
-        else:
-            _lone.append(link)
-        return link
+        if key not in _links or not _links[key].lives:
+            if not options.get("local"):
+                _ssh.log_in(options.get("peers"))
+            _links[key] = Link(key[1], _binary.shared_variables())
+        return _links[key]
 
 
 def _leave_links_to_the_parent():
@@ -298,10 +264,9 @@ def _leave_links_to_the_parent():
     global _lock
     _lock = threading.Lock()
     with open(os.devnull, "wb") as null:
-        for link in [*_links.values(), *_lone, *_lone_actors]:
+        for link in _links.values():
             if not link.process.stdin.closed:
                 os.dup2(null.fileno(), link.process.stdin.fileno(), inheritable=False)
-    _lone.clear()
 
 
 os.register_at_fork(after_in_child=_leave_links_to_the_parent)

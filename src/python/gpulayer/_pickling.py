@@ -146,13 +146,17 @@ class _Pickler(pickle.Pickler):
         if reduced is not NotImplemented:
             return reduced
         if type(thing) in reducers:
-            return reducers[type(thing)](thing)
+            reduced = reducers[type(thing)](thing)
+            if isinstance(reduced, str):
+                self.used.add(thing)
+            return reduced
         if isinstance(thing, (types.GeneratorType, types.AsyncGeneratorType)):
             raise SerializationError("generators are not supported. Convert it to a list" +
                                      (", or call it with .stream(...) in Python" if self.goes_back else ""))
         if isinstance(thing, io.IOBase) and not isinstance(thing, (io.BytesIO, io.StringIO)):
             raise SerializationError("open files are not supported. Pass the path or the contents")
         if isinstance(thing, types.ModuleType):
+            self.used.add(thing)
             return importlib.import_module, (thing.__name__,)
         if isinstance(thing, typing.TypeVar):
             return typing.TypeVar, (thing.__name__,)
@@ -167,9 +171,12 @@ class _Pickler(pickle.Pickler):
         if is_bound(thing) if self.goes_back else has_name(thing):
             if is_in_main(thing):
                 self.main_names.add(thing.__qualname__.partition(".")[0])
+            self.used.add(thing)
             return NotImplemented
         if isinstance(thing, _Cached):
             return _cached, (thing.__wrapped__, thing.cache_info().maxsize)
+        functions = vars(thing).values() if isinstance(thing, type) else [thing]
+        self.used.update(each.__code__ for each in functions if isinstance(each, types.FunctionType))
         if isinstance(thing, type):
             return _source.reduce_class(thing, main_script()) or _by_cloudpickle(thing)
         captured = _source.captured_by(thing)
@@ -186,10 +193,8 @@ class _Unpickler(pickle.Unpickler):
     def find_class(self, module, name):
         if module in ("__main__", "__mp_main__"):
             module = "__main__"
-            if _Unpickler.load_main:
-                _Unpickler.load_main()
             outer, *inner = name.split(".")
-            foreign = None if hasattr(sys.modules[module], outer) else _find_foreign(outer)
+            foreign = None if hasattr(main_module(), outer) else _find_foreign(outer)
             if foreign is not None:
                 return functools.reduce(getattr, inner, foreign)
         if (module, name) == ("torch.storage", "_load_from_bytes"):
@@ -199,6 +204,12 @@ class _Unpickler(pickle.Unpickler):
         return super().find_class(module, name)
 
 
+def main_module():
+    if _Unpickler.load_main:
+        _Unpickler.load_main()
+    return sys.modules["__main__"]
+
+
 def on_first_use_of_main(load_main):
     _Unpickler.load_main = load_main
 
@@ -206,6 +217,7 @@ def on_first_use_of_main(load_main):
 def dump(value, file, what, goes_back=False, override=None, buffer_callback=None):
     pickler = _Pickler(file, 5 if buffer_callback else PROTOCOL, buffer_callback=buffer_callback)
     pickler.goes_back, pickler.override, pickler.main_names = goes_back, override, set()
+    pickler.used = set()  # what it has sent by name, and the code of what it has sent as source
     try:
         pickler.dump(value)
     except Exception as error:

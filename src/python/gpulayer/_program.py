@@ -14,12 +14,13 @@ import warnings
 import zlib
 from typing import Any, Iterator, NamedTuple, Sequence
 
-from . import _pickling, _source
+from . import _baselines, _pickling, _source
+from ._baselines import is_installed
 
 _PACKAGE = os.path.dirname(os.path.realpath(__file__))
 _MAX_STAGED = 200
 _MAX_OUTSIDE_MODULES = 200  # of one directory, unless they are loaded
-_SESSION = [os.urandom(8).hex()]
+_SESSION = os.urandom(8).hex()
 
 loading: str | None = None  # the script that `load_script` is executing
 scripts: dict[str | None, types.ModuleType] = {}
@@ -30,22 +31,16 @@ class Program(NamedTuple):
     staged: list[str]  # files in it that are sent whatever the ignore rules say
     modules: list[tuple[str, str]]  # from outside of it: the path here, and the one in the job's directory
     header: dict[str, Any]  # for the runner
-    identity: int  # Programs that differ in it do not share an interpreter.
+    identity: str  # Programs that differ in it do not share an interpreter.
 
 
 def _is_within(path: str, folder: str) -> bool:
     return (path + "/").startswith(folder.rstrip("/") + "/")
 
 
-def _is_installed(path: str) -> bool:
-    prefixes = {sys.prefix, sys.base_prefix, os.path.realpath(sys.prefix), os.path.realpath(sys.base_prefix)}
-    return (path.startswith(tuple(f"{prefix}/lib" for prefix in prefixes)) or _is_within(path, _PACKAGE)
-            or "site-packages" in path or "dist-packages" in path)
-
-
 def _is_tool(script: str) -> bool:
     """Whether this main script is a program such as pytest, and not the user's."""
-    return _is_installed(script) or os.path.dirname(script) in (sys.prefix + "/bin", sys.base_prefix + "/bin")
+    return is_installed(script) or os.path.dirname(script) in (sys.prefix + "/bin", sys.base_prefix + "/bin")
 
 
 def _editable_directories() -> set[str]:
@@ -88,7 +83,7 @@ def _own_files(folder: str) -> Iterator[str]:
         path = getattr(module, "__dict__", {}).get("__file__")
         if isinstance(path, str) and not path.startswith(sys.base_prefix + "/lib") and "site-packages" not in path:
             path = os.path.join(os.path.realpath(os.path.dirname(path)), os.path.basename(path))
-            if _is_within(path, folder) and not _is_installed(path) and os.path.isfile(path):
+            if _is_within(path, folder) and not is_installed(path) and os.path.isfile(path):
                 yield path
 
 
@@ -96,7 +91,7 @@ def _own_files(folder: str) -> Iterator[str]:
 def _describe(folder: str, script: str | None, argv: tuple[str, ...], search_path: tuple[str, ...], _modules: int,
               is_staged: bool) -> Program:
     script = script and os.path.realpath(script)
-    if script and _is_tool(script) and (_is_installed(script) or not _is_within(script, folder)):
+    if script and _is_tool(script) and (is_installed(script) or not _is_within(script, folder)):
         script = None
     if script and not _is_within(script, folder):
         folder = os.path.dirname(script)
@@ -105,7 +100,7 @@ def _describe(folder: str, script: str | None, argv: tuple[str, ...], search_pat
     modules, origins = [], {}
     editable = _editable_directories()
     for path in dict.fromkeys(os.path.realpath(each) for each in search_path):
-        if _is_installed(path) or _is_tool(path + "/"):
+        if is_installed(path) or _is_tool(path + "/"):
             continue
         if _is_within(path, folder):
             paths.append(os.path.relpath(path, folder))
@@ -119,12 +114,13 @@ def _describe(folder: str, script: str | None, argv: tuple[str, ...], search_pat
                 paths.append(place)
                 origins[place] = path
     staged = sorted({os.path.relpath(path, folder) for path in [*([script] if script else []), *_own_files(folder)]})
-    # An interpreter serves one program: a script with its arguments, or one session of a notebook.
     header: dict[str, Any] = {
         "main": script and os.path.relpath(script, folder),
         "module": getattr(getattr(sys.modules["__main__"], "__spec__", None), "name", None),
-        "argv": [os.fsencode(word).hex() for word in argv] if script else _SESSION}
-    identity = zlib.crc32(ascii(header).encode())
+        "argv": [os.fsencode(word).hex() for word in argv] if script else []}
+    # Nested calls belong to the program that made the outer one.
+    session = _source.on_worker and os.environ.get("GPL_CALLER", "").partition(" ")[0] or _SESSION
+    identity = f"{session} {zlib.crc32(ascii(header).encode()):08x}"
     header.update(paths=paths, folder=folder, modules=origins)
     return Program(folder, staged[:_MAX_STAGED] if is_staged else [], modules, header, identity)
 
@@ -154,6 +150,7 @@ def load_script(path: str, name: str | None = None, argv: Sequence[str] = ()) ->
         for key, thing in _source.received.items():
             vars(module).setdefault(key, thing)
         scripts[path] = module
+        _baselines.record_project()
     sys.modules["__main__"] = sys.modules["__mp_main__"] = scripts[path]
     return scripts[path]
 

@@ -19,8 +19,8 @@ import threading
 import traceback
 import types
 
-from . import (_actor_server, _arguments, _functions, _gpu_context, _interrupts, _jobs, _link, _pickling, _program,
-               _replacement, _segments, _source, _streams, _system, _values, _waits, _warm)
+from . import (_actor_server, _arguments, _functions, _globals, _gpu_context, _interrupts, _jobs, _link, _pickling,
+               _program, _replacement, _segments, _source, _streams, _system, _values, _waits, _warm)
 from ._errors import SerializationError
 from ._futures import RAISED, VALUE
 
@@ -55,7 +55,7 @@ class ShellCalls:
     """Of gpl call and gpl map: words or a line in; JSON, or a file's content, out."""
     notes = b""
 
-    def __init__(self, header, _):
+    def __init__(self, header, *_):
         self.header = header
         self.constants = []  # NaN and Infinity in the current call's arguments
         self.place, _, self.name = header["target"].rpartition(":")
@@ -109,7 +109,8 @@ class PythonCalls:
     caller = None  # the _streams.CallerLink of a call that streams its values
     notes = b""  # the records that precede the answer of a spawned call
 
-    def __init__(self, header, function):
+    def __init__(self, header, function, changes):
+        self.changes = changes  # to the globals, until they are applied
         self.header, self.data, self.paths, self.here = header, function, header["paths"], os.getcwd()
         # A directory of modules from the project is a link to its place in the copy.
         self.paths = [os.path.relpath(os.path.realpath(path)) if path in header.get("modules", ()) else path
@@ -121,6 +122,12 @@ class PythonCalls:
             _program.load_script(header["main"])
 
     def function(self):
+        function = self.load_function()
+        _globals.apply(self.changes)
+        self.changes = b""
+        return function
+
+    def load_function(self):
         if self.data in _kept:
             return _kept[self.data]
         function = plain = _pickling.loads(self.data)
@@ -221,7 +228,7 @@ def run_task(answers, variables_of=lambda _: contextlib.nullcontext(), task=os.e
         return data
 
     def serve_caller(record):
-        server = _actor_server.ActorServer(header["actor"], listener, _segments.accept(header["shared"]),
+        server = _actor_server.ActorServer(listener, _segments.accept(header["shared"]),
                                            encode_error if header.get("generator") else encode_method_error, after_call)
         if not header.get("generator"):
             _interrupts.uninstall()
@@ -237,10 +244,11 @@ def run_task(answers, variables_of=lambda _: contextlib.nullcontext(), task=os.e
         return calls.result(_jobs.completed(function(*args, **kwargs)))
     with contextlib.ExitStack() as stack:
         file = stack.enter_context(io.BytesIO(bytes.fromhex(inline)) if inline else open(task[b"GPL_INPUT"] + b"/calls", "rb"))
-        header, function = _parse_header(_record(file, 0)), _record(file, 1)
+        header, (function, changes) = _parse_header(_record(file, 0)), _globals.split_record(_record(file, 1))
+        _globals.restore()
         stack.enter_context(variables_of(header.get("target") or hash(function)))
         first = int(task[b"GPL_TASK_ID"]) * header["batch"]
-        calls = (ShellCalls if "target" in header else PythonCalls)(header, function)
+        calls = (ShellCalls if "target" in header else PythonCalls)(header, function, changes)
         if "stream" in header:
             listener = _actor_server.take_stdin() if listener is None else listener
             calls.caller = _streams.CallerLink(listener, header["stream"], ask_for_tunnel)

@@ -11,6 +11,7 @@ import itertools
 import linecache
 import sys
 import types
+import warnings
 
 on_worker = False  # then what arrives is found by its name in __main__, as it was at home
 received = {}  # those things, by name
@@ -25,16 +26,26 @@ def _nodes_in(text):
         return []
 
 
+def statements_in(path: str) -> "list[ast.stmt]":
+    try:
+        with warnings.catch_warnings():  # The compiler has printed them.
+            warnings.simplefilter("ignore")
+            return ast.parse("".join(linecache.getlines(path))).body
+    except (SyntaxError, ValueError):
+        return []
+
+
+def is_guard(statement: ast.stmt) -> bool:
+    return isinstance(statement, ast.If) and "'__name__'" in ast.dump(statement.test)
+
+
 @functools.lru_cache(maxsize=None)
 def names_under_guard(script: str) -> "set[str]":
     """Return the functions and classes that a script defines only when it runs as the main program."""
-    try:
-        statements = ast.parse("".join(linecache.getlines(script))).body
-    except (SyntaxError, ValueError):
-        return set()
+    statements = statements_in(script)
     names = {name for each in statements for node in ast.walk(each) if isinstance(node, ast.Global) for name in node.names}
     names -= {getattr(each, "name", "") for each in statements}
-    pending: "list[ast.AST]" = [each for each in statements if isinstance(each, ast.If) and "'__name__'" in ast.dump(each.test)]
+    pending: "list[ast.AST]" = list(filter(is_guard, statements))
     while pending:
         node = pending.pop()
         if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)):
@@ -57,20 +68,19 @@ def _text_of(node, text):
     return before + "\n" * (first - 1) + "\n".join(lines[first - 1:node.end_lineno]) + "\n"
 
 
-def _codes(code):
+def codes_in(code):
     yield code
     for constant in code.co_consts:
         if isinstance(constant, types.CodeType):
-            yield from _codes(constant)
+            yield from codes_in(constant)
 
 
-@functools.lru_cache(maxsize=256)
-def _globals_of(code):
-    return sorted({step.argval for each in _codes(code) for step in dis.get_instructions(each)
-                   if step.opname in ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS")})
+@functools.lru_cache(maxsize=4096)
+def globals_of(code, operations=("LOAD_GLOBAL", "LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS")):
+    return sorted({step.argval for each in codes_in(code) for step in dis.get_instructions(each) if step.opname in operations})
 
 
-def _resolved(value: object) -> object:
+def resolved(value: object) -> object:
     """Complete a lazy import (PEP 810), whose placeholder stays in the globals until its first use."""
     return getattr(value, "resolve")() if type(value) is getattr(types, "LazyImportType", None) else value
 
@@ -78,7 +88,7 @@ def _resolved(value: object) -> object:
 def captured_by(function):
     """The values that it takes from around it, by name."""
     code = function.__code__
-    found = {name: _resolved(function.__globals__[name]) for name in _globals_of(code) if name in function.__globals__}
+    found = {name: resolved(function.__globals__[name]) for name in globals_of(code) if name in function.__globals__}
     for name, cell in zip(code.co_freevars, function.__closure__ or ()):
         with contextlib.suppress(ValueError):  # A lazy annotation may name a variable that is not assigned.
             found[name] = cell.cell_contents
@@ -87,7 +97,7 @@ def captured_by(function):
 
 def _submodules(code, captured):
     """`import xml.dom` has left only the name xml."""
-    names = sorted({name for each in _codes(code) for name in each.co_names})
+    names = sorted({name for each in codes_in(code) for name in each.co_names})
     found = [value.__name__ for value in captured.values() if isinstance(value, types.ModuleType)]
     for package in found:
         for lazy in list(getattr(sys, "lazy_modules", ())):
@@ -188,7 +198,7 @@ def _annotation_names(bodies: "list[types.CodeType]", around: "dict[str, object]
     """
     earlier = set(itertools.takewhile(class_name.__ne__, list(around)))
     return [name for body in bodies for each in body.co_consts
-            if isinstance(each, types.CodeType) and each.co_name == "__annotate__" for name in _globals_of(each)
+            if isinstance(each, types.CodeType) and each.co_name == "__annotate__" for name in globals_of(each)
             if name in earlier or name in ("ClassVar", "InitVar", "KW_ONLY") or isinstance(around.get(name), types.ModuleType)]
 
 
@@ -204,9 +214,9 @@ def reduce_class(cls, script):
     if not definition:
         return None
     code = compile(*definition, "exec", dont_inherit=True)
-    captured = {each: _resolved(around[each]) for each in _globals_of(code) if each in around and each != name}
+    captured = {each: resolved(around[each]) for each in globals_of(code) if each in around and each != name}
     # What only methods name comes later: it may name this class.
-    bodies = [each for each in _codes(code) if not each.co_flags & 1 or each.co_name.startswith("<")]
+    bodies = [each for each in codes_in(code) if not each.co_flags & 1 or each.co_name.startswith("<")]
     early = {each: captured[each] for body in bodies for each in body.co_names if each in captured}
     early.update({each: captured[each] for each in _annotation_names(bodies, around, name) if each in captured})
     values, defaults = {}, {}

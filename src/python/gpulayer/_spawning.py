@@ -43,11 +43,10 @@ def spawn(function: Any, options: Mapping[str, Any], arguments: _jobs.Arguments)
 
 def _download(queries: Queries, directory: str) -> str:
     for _ in range(_MAX_DOWNLOAD_ATTEMPTS):
-        if not str(queries.job).startswith("L"):
-            place = queries.settled("--locate")[0]
-            problem = place["reason"]
-            if place["state"] != "available":
-                break
+        place = queries.settled("--locate")[0]
+        problem = place["reason"]
+        if place["state"] != "available":
+            break
         problem = queries.download(directory)
         if not problem:
             return os.path.join(directory, _values.STORED_PATH)

@@ -40,6 +40,7 @@ class Serialized:
         # The pickler refers to this object, so keeping it would make a cycle that holds the value's memory.
         self.mutable: Mapping[int, Any] = pickler.mutable() if finds_mutable else {}
         self.main_names: set[str] = pickler.main_names
+        self.used: set[Any] = pickler.used
         if buffers:
             self._append(buffers)
         self.size = _segments.size_of(self.pieces)

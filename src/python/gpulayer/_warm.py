@@ -5,12 +5,15 @@ import contextlib
 import hashlib
 import importlib
 import os
+import stat
 import sys
+import time
 import types
 from typing import Any, Callable, Iterator, Mapping, Optional, Tuple
 
 _PACKAGE = os.path.dirname(__file__)
 _MAX_HASHED_BYTES = 16 << 20  # Larger files are compared by size and time.
+_MAX_TOTAL_HASHED_BYTES = 64 << 20  # of the files that calls read
 _MAX_FUNCTIONS = 64
 
 Fingerprint = Optional[Tuple[int, object]]
@@ -54,10 +57,9 @@ def _set_variable(name: bytes, value: bytes | None) -> None:
 
 
 class WarmState:
-    """Tracks what imports have read and set. There is one for each process, because audit hooks are permanent.
+    """Tracks what imports and calls have read and set. A process has one, because audit hooks are permanent.
 
-    The job's files and directories that a module reads while it is imported count as part of it, since its globals
-    depend on them.
+    Globals may depend on any file of the job that was read, and on any directory that an import has listed.
     Variables that an import sets apply to all later calls. Those that a call sets apply only to the same function.
     """
 
@@ -66,6 +68,8 @@ class WarmState:
         self._tree: str | None = None
         self._module_count = 0
         self._opened: set[str] = set()
+        self._written: set[str] = set()  # or examined, by the running task
+        self._started_ns = self._hashed_bytes = 0
         self._job_files: dict[str, Fingerprint] = {}
         self._other_files: dict[str, Fingerprint] = {}  # such as editable installs
         self._variables: dict[bytes, bytes | None] = dict(os.environb)
@@ -89,10 +93,23 @@ class WarmState:
             self._opened.add(os.path.abspath(code.co_filename))
 
     def _note_open(self, path: Any, _: Any = None, flags: int = os.O_RDONLY) -> None:
-        if not isinstance(path, int) and flags & os.O_ACCMODE == os.O_RDONLY:
-            path = os.path.abspath(os.fsdecode(path))
-            if path.startswith(self._directory) and "__pycache__" not in path and _files_up_to_import():
-                self._opened.add(path)
+        path = "" if isinstance(path, int) else os.path.abspath(os.fsdecode(path))
+        if (not path.startswith(self._directory) or path in self._job_files or path in self._written or
+                "__pycache__" in path or "/.gpl/values/" in path):
+            return
+        self._written.add(path)  # The fingerprint opens it too.
+        if flags & os.O_ACCMODE == os.O_WRONLY or flags & (os.O_TRUNC | os.O_EXCL):
+            return
+        size = 0
+        with contextlib.suppress(OSError):
+            status = os.stat(path)
+            # Compiled code or a child process of this task has written it.
+            if not stat.S_ISREG(status.st_mode) or self._started_ns <= status.st_mtime_ns <= time.time_ns():
+                return
+            size = status.st_size if status.st_size <= _MAX_HASHED_BYTES else 0
+        self._hashed_bytes += size
+        # The task may overwrite it later.
+        self._job_files[path] = _fingerprint(path, self._hashed_bytes <= _MAX_TOTAL_HASHED_BYTES)
 
     def _note_listing(self, path: Any) -> None:
         path = os.path.abspath(os.fsdecode(path or ".")) + "/"
@@ -117,7 +134,7 @@ class WarmState:
                 return path
         if self._tree != tree:
             for path, then in self._job_files.items():
-                if _fingerprint(path, True) != then:
+                if _fingerprint(path, not (then and isinstance(then[1], int))) != then:
                     return path
             self._tree = tree
             importlib.invalidate_caches()
@@ -146,7 +163,7 @@ class WarmState:
         changes = self._by_function.pop(function, {})
         for name, value in {**changes, **task}.items():
             _set_variable(name, value)
-        self._changes = changes
+        self._changes, self._written, self._started_ns = changes, set(), time.time_ns()
         try:
             yield
         finally:

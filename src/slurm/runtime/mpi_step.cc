@@ -132,10 +132,12 @@ Result<std::vector<EnvironmentVariable>> write_mpi_hosts(const std::string& pref
     if (Status written = posix::replace_file_at(AT_FDCWD, prefix + name, text); !written.ok())
       return written.error();
   }
-  return std::vector<EnvironmentVariable>{{"OMPI_MCA_orte_default_hostfile", prefix + "hostfile"},
-                                          {"PRTE_MCA_prte_default_hostfile", prefix + "hostfile"},
-                                          {"HYDRA_HOST_FILE", prefix + "machinefile"},
-                                          {"I_MPI_HYDRA_HOST_FILE", prefix + "machinefile"}};
+  return std::vector<EnvironmentVariable>{
+      {"OMPI_MCA_orte_default_hostfile", prefix + "hostfile"},
+      {"PRTE_MCA_prte_default_hostfile", prefix + "hostfile"},
+      {"HYDRA_HOST_FILE", prefix + "machinefile"},
+      {"I_MPI_HYDRA_HOST_FILE", prefix + "machinefile"},
+      {"I_MPI_PERHOST", std::to_string(std::ranges::max(slots))}};
 }
 
 Result<int> run_under_mpirun(const Step& step, const BatchContext& context,

@@ -117,11 +117,13 @@ struct CopiedStream {
 };
 
 /// Background processes of the script, such as a tee, get a moment to finish after it has exited.
+/// Those that the guard would wait for keep their output until they are done.
 int copy_until_exit(std::array<CopiedStream, 2>& streams, pid_t script, posix::Signals& signals,
                     int fifo, BatchSignals& requests) {
   int status = 0;
   bool is_terminated = false;
   std::optional<Instant> leave_at;
+  std::optional<posix::LeftoverProcesses> leftovers;
   const auto is_open = [](const CopiedStream& stream) { return stream.pipe.read.valid(); };
   while (!leave_at || (std::ranges::any_of(streams, is_open) && posix::awake_clock() < *leave_at)) {
     pollfd events[] = {{streams[0].pipe.read.get(), POLLIN, 0},
@@ -136,7 +138,13 @@ int copy_until_exit(std::array<CopiedStream, 2>& streams, pid_t script, posix::S
     if (events[3].revents != 0)
       for (const auto& request : read_signal_requests(fifo)) requests.deliver(request, script);
     requests.reap();
+    if (leftovers && !is_terminated && leftovers->should_wait() && leftovers->is_working()) {
+      if (const std::string notice = leftovers->take_wait_notice(); !notice.empty())
+        gang::report_line(notice);
+      leave_at = posix::awake_clock() + posix::LeftoverProcesses::linger;
+    }
     if (leave_at || ::waitpid(script, &status, WNOHANG) != script) continue;
+    leftovers.emplace(".", "", status == 0, ::getppid());
     constexpr int reads_of_largest_pipe = 16;
     for (CopiedStream& stream : streams)
       for (int left = reads_of_largest_pipe; left > 0 && stream.copy_some();) --left;

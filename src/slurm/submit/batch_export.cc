@@ -5,13 +5,11 @@
 #include <utility>
 
 #include "gpl/cli/user_files.h"
-#include "gpl/config/configuration.h"
+#include "gpl/config/caller_variables.h"
 #include "gpl/core/job.h"
 #include "gpl/core/shell_tokens.h"
-#include "gpl/core/short_list.h"
 #include "gpl/core/text.h"
 #include "gpl/core/user_text.h"
-#include "gpl/probe/glob.h"
 #include "gpl/probe/machine.h"
 #include "gpl/slurm/syntax/slurm_variables.h"
 
@@ -19,19 +17,6 @@ namespace gpl::slurm {
 namespace {
 
 using VariableNames = std::set<std::string, std::less<>>;
-
-/// The submitter's values would be wrong on a worker, or would override what gpl sets.
-bool describes_machine(std::string_view name) {
-  constexpr std::string_view globs =
-      "PATH HOME USER LOGNAME SHELL PWD OLDPWD TMPDIR TMP TEMP HOST HOSTNAME DISPLAY MAIL TERM "
-      "SHLVL _ ENV BASH_ENV PS1 LS_COLORS TMUX* SSH_* XDG_* DBUS_* LD_* GPL_* SLURM* PYTHONHOME "
-      "VIRTUAL_ENV* CONDA_* _CE_* *_VISIBLE_DEVICES ZE_AFFINITY_MASK MASTER_ADDR MASTER_PORT RANK "
-      "LOCAL_RANK WORLD_SIZE DRI_PRIME MESA_VK_DEVICE_SELECT_FORCE_DEFAULT_DEVICE";
-  return is_of_other_launcher(name) ||
-         std::ranges::any_of(split(globs, ' '), [&](std::string_view glob) {
-           return probe::matches(std::string(glob), name);
-         });
-}
 
 VariableNames variables_in(std::string_view script) {
   VariableNames names;
@@ -66,12 +51,6 @@ bool assigns_variable(std::string_view script, const std::string& name) {
     if (!variables_in(value).contains(name)) return true;
   }
   return false;
-}
-
-/// Slurm does not show a job's environment to other users, but gpl's listings do.
-void copy_variable(const std::string& name, std::string_view value, cli::ParsedOptions& options) {
-  const bool has_login = value.find("://") < value.find('@') && value.find('@') != value.npos;
-  options.values[looks_secret(name) || has_login ? "secret" : "env"].push_back(name);
 }
 
 void append_script(std::string_view script, std::set<std::string>& files, std::string& code) {
@@ -138,56 +117,28 @@ std::vector<std::string> unset_slurm_variables(std::string_view script, const Jo
   return unset;
 }
 
-cli::ParsedOptions options_for_export(const std::optional<std::string>& list,
-                                      std::string_view script, const cli::ParsedOptions& flags) {
+bool exports_all(std::string_view list) {
+  return std::ranges::any_of(split(list, ','), [](auto item) { return to_lower(item) == "all"; });
+}
+
+cli::ParsedOptions options_for_export(std::string_view list, const cli::ParsedOptions& flags) {
   cli::ParsedOptions options;
-  VariableNames named;
+  const std::vector<std::string_view> items = split(list, ',');
+  for (const std::string_view item : items)
+    if (item.contains('=')) options.values["env"].emplace_back(item);
   VariableNames assigned;
-  bool exports_all = false;
-  const std::string items = list.value_or("");
-  for (const std::string_view item : split(items, ',')) {
-    const std::string keyword = to_lower(item);
-    exports_all = exports_all || keyword == "all";
-    if (const std::size_t equals = item.find('='); equals != item.npos) {
-      options.values["env"].emplace_back(item);
-      assigned.emplace(item.substr(0, equals));
-    } else if (keyword != "all" && keyword != "none" && keyword != "nil") {
-      named.emplace(item);
-    }
-  }
-  for (const char* option : {"env", "secret"})
-    for (const std::string& entry : flags.all(option))
-      assigned.insert(entry.substr(0, entry.find('=')));
-  const VariableNames mentioned = list ? VariableNames() : variables_in(script);
+  for (const auto& entries : {options.all("env"), flags.all("env"), flags.all("secret")})
+    for (const std::string& entry : entries) assigned.insert(entry.substr(0, entry.find('=')));
   for (const std::string& entry : probe::own_environment()) {
     const std::string name = entry.substr(0, entry.find('='));
     if (!is_variable_name(name) || name == entry || assigned.contains(name)) continue;
-    if (named.contains(name) ||
-        ((exports_all || mentioned.contains(name)) && !describes_machine(name)))
-      copy_variable(name, std::string_view(entry).substr(name.size() + 1), options);
+    const std::string value = entry.substr(name.size() + 1);
+    const bool is_secret = config::is_credential(name, value);
+    if (std::ranges::count(items, name) > 0 ||
+        (is_secret && exports_all(list) && !config::describes_session(name, value)))
+      options.values[is_secret ? "secret" : "env"].push_back(name);
   }
   return options;
-}
-
-std::string withheld_variables_note(const JobSpec& spec) {
-  // Nearly every session has some of these. PYTHONPATH is handled with the Python environment.
-  const std::vector<std::string_view> usual = split(
-      "LANG LANGUAGE LC_* TERM_* COLORTERM EDITOR VISUAL PAGER LESS* MOTD_SHOWN DOCKER_HOST "
-      "PYTHONPATH",
-      ' ');
-  std::vector<std::string> names;
-  for (const std::string& entry : probe::own_environment()) {
-    std::string name = entry.substr(0, entry.find('='));
-    const auto matches_name = [&](std::string_view glob) { return probe::matches(glob, name); };
-    if (is_variable_name(name) && !describes_machine(name) &&
-        std::ranges::none_of(usual, matches_name) &&
-        std::ranges::count(spec.env, name, &EnvironmentVariable::name) == 0 &&
-        std::ranges::count(spec.secrets, name) == 0)
-      names.push_back(std::move(name));
-  }
-  if (names.empty()) return "";
-  return "variables that the script does not mention are not passed: " + short_list(names) +
-         ". If a program reads them, pass --env NAME or add '#SBATCH --export=ALL'";
 }
 
 }  // namespace gpl::slurm

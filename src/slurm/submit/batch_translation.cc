@@ -1,5 +1,6 @@
 // From #SBATCH options to gpl's own.
 #include <algorithm>
+#include <cstdlib>
 #include <filesystem>
 #include <map>
 #include <optional>
@@ -125,9 +126,9 @@ class BatchTranslation {
     if (dialect_ == Dialect::slurm) export_task_counts();
     settle_files();
     cli::ParsedOptions& options = result_.options;
-    result_.has_export = texts_.contains("export");
+    result_.inherits = exports_all(text_of("export").value_or("all"));
     if (dialect_ == Dialect::gpl)
-      options.add(options_for_export(text_of("export"), script, flags_));
+      options.add(options_for_export(text_of("export").value_or(""), flags_));
     if (!flags_.has("out") && !flags_.has("no-stage")) options.values["out"] = {"."};
     if (flags_.has("after")) options.values.erase("after");
     options.add(flags_);
@@ -140,10 +141,7 @@ class BatchTranslation {
                               " for this script. To supply a value, pass " +
                               (dialect_ == Dialect::slurm ? "--export=ALL," : "--env ") +
                               "NAME=VALUE");
-    const bool exports_all = to_lower(text_of("export").value_or("all")).starts_with("all");
-    for (std::string& warning :
-         setup_warnings(text, {!options.has("no-stage"), dialect_ == Dialect::slurm && exports_all,
-                               std::ranges::count(options.all("env"), "MODULEPATH") > 0}))
+    for (std::string& warning : setup_warnings(script, !options.has("no-stage")))
       result_.notes.push_back(std::move(warning));
     for (std::string& warning : site_warnings(script, result_))
       result_.notes.push_back(std::move(warning));
@@ -312,7 +310,8 @@ class BatchTranslation {
     result_.batch.gpus_per_task = narrow(std::min(gpus_per_task, gpus / local_tasks));
     auto& values = result_.options.values;
     values["cpus"] = {std::to_string(cpus)};
-    if (local_tasks > 1)
+    if (local_tasks > 1 &&
+        (std::getenv("OMP_NUM_THREADS") == nullptr || std::getenv("GPL_JOB_ID") != nullptr))
       values["env"].push_back("OMP_NUM_THREADS=" + std::to_string(result_.batch.cpus_per_task));
     const bool declines_gpus =
         result_.is_exclusive && (count_of("gpus") || count_of("gpus-per-node"));

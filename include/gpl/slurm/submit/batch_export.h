@@ -1,6 +1,5 @@
 #pragma once
 
-#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -10,14 +9,12 @@
 
 namespace gpl::slurm {
 
-/// Returns the --env and --secret options that stand for `#SBATCH --export=LIST`. Without a list,
-/// they pass the current variables that `script` refers to. Variables that describe this machine or
-/// that `flags` set are passed only if the list names them.
-cli::ParsedOptions options_for_export(const std::optional<std::string>& list,
-                                      std::string_view script, const cli::ParsedOptions& flags);
+/// Whether `--export=LIST` lets the job inherit the variables that it does not name.
+bool exports_all(std::string_view list);
 
-/// Names the current variables that sbatch would pass and that `spec` lacks. Returns "" for none.
-std::string withheld_variables_note(const JobSpec& spec);
+/// Returns the --env and --secret options for the variables that `#SBATCH --export=LIST` names,
+/// except those that `flags` set. ALL names the credentials.
+cli::ParsedOptions options_for_export(std::string_view list, const cli::ParsedOptions& flags);
 
 /// Returns the lines of `script` and of the shell files that it sources or runs, without comment
 /// lines. Follows up to 100 files, and reads the first 64 KiB of each.

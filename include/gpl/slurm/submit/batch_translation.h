@@ -29,7 +29,7 @@ struct BatchOptions {
   StopOptions stop = {};  ///< from --signal
   /// If the tasks may span machines: the fewest that --ntasks-per-node allows. Otherwise 0.
   std::uint32_t min_nodes = 0;
-  bool has_export = false;  ///< --export selects the variables
+  bool inherits = true;  ///< --export does not restrict the variables
 };
 
 /// Translates the #SBATCH lines of a decoded script into gpl's options. `flags` override them.

@@ -22,6 +22,10 @@ constexpr Duration reports_at_most = seconds(10);
 
 wire::Refused never(const JobDescription& job, Explanation explanation) {
   std::string text = headline_without_verdict(explanation) + suggest_nodes(job, explanation);
+  if (const SubmittingShell* shell = job.requirement.shell->get();
+      shell != nullptr && job.requirement.gpus > 0 && !shell->visible_cards.empty())
+    text += ". CUDA_VISIBLE_DEVICES is " + in_quotes(shell->visible_cards) +
+            ", so gpl uses no other NVIDIA GPU";
   return {exit_failed, std::move(text), std::move(explanation)};
 }
 

@@ -1,8 +1,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "gpl/config/caller_variables.h"
 #include "gpl/core/job_fields.h"
 #include "gpl/core/job_kind.h"
+#include "gpl/core/text.h"
 #include "peer/clients/answers.h"
 
 namespace gpl::peer {
@@ -21,7 +23,7 @@ class RerunAnswer : public AnsweringWith<RerunContext> {
         has_tree_(earlier.submitter.peer) {}
 
   void begin() override {
-    read_descriptions({rerun_.job}, [this](JobHistory::Descriptions found) {
+    read_with_variables({rerun_.job}, seconds(30), [this](JobHistory::Descriptions found) {
       if (found.empty()) return refuse(Error{Code::not_found, options_lost});
       JobDescription& job = asked_.job;
       for (const FieldUse use : {FieldUse::rerun, FieldUse::rerun_merged})
@@ -30,6 +32,10 @@ class RerunAnswer : public AnsweringWith<RerunContext> {
       original_tree_ = job.tree;
       if (*rerun_.description) job = **rerun_.description;
       job.requirement.shell = rerun_.shell;
+      choose_caller(found.begin()->second);
+      // It must not get the warm interpreter of the program that made the call.
+      for (EnvironmentVariable& variable : job.spec.env)
+        if (variable.name == "GPL_CALLER") variable.value = "rerun-" + hex(asked_.request.low);
       if (!*job.spec.layout) job.spec.layout = found.begin()->second.spec.layout;
       if (const Status permitted = check_kind(kind_of(job).with({JobTrait::rerun}));
           !permitted.ok())
@@ -62,6 +68,15 @@ class RerunAnswer : public AnsweringWith<RerunContext> {
   }
 
  private:
+  /// The client has the stored variables only if it owns the job.
+  void choose_caller(const JobDescription& earlier) {
+    Boxed<CallerState>& caller = *asked_.job.spec.caller;
+    if (*earlier.spec.caller && (!is_own_ || !caller)) caller = *earlier.spec.caller;
+    if (!caller) caller = *rerun_.caller;
+    // The private queue may have become a cluster.
+    if (caller) config::restrict_variables(*caller, asked_.job);
+  }
+
   /// The right to read the earlier job is what gives access to the trees.
   void submit_replacement() {
     asked_.secrets = *rerun_.secrets;

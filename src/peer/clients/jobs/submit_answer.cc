@@ -47,10 +47,10 @@ Status check_secrets(const wire::SubmitJob& asked) {
 }
 
 Error too_long(std::size_t bytes) {
-  return Error{Code::too_large, "the job's command, environment and options are too large: " +
-                                    std::to_string(bytes) + " bytes (they must be under " +
-                                    std::to_string(raft::entry_limit_bytes) +
-                                    "). Put long values into a file in the job's directory"};
+  return Error{Code::too_large,
+               "the job's command and options are too large: " + std::to_string(bytes) +
+                   " bytes (they must be under " + std::to_string(raft::entry_limit_bytes) +
+                   "). Put long values into a file in the job's directory"};
 }
 
 Error missing_inputs() {
@@ -121,10 +121,42 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
     // Otherwise the cluster would decrypt another job's values for this one.
     if (!asked_.job.spec.sealed->empty())
       return refuse(Error{Code::invalid, "a submission cannot contain encrypted values"});
+    if (!asked_.job.spec.variables_tree->empty())
+      return refuse(
+          Error{Code::not_found, "the job's variables are no longer stored. Submit the job again"});
+    if (!context().local.reserve_job_number) {  // Only a private queue has it.
+      asked_.job.requirement.is_lone_call = false;
+      if (*asked_.job.requirement.guard_id != 0)
+        return refuse(Error{
+            Code::invalid, "the private queue has become a cluster meanwhile. Repeat the command"});
+    }
     if (Status fine = check_secrets(asked_); !fine.ok()) return refuse(fine.error());
     if (Status valid = validate(asked_.job.requirement); !valid.ok()) return refuse(valid.error());
     if (Status placed = check_layout(asked_.job); !placed.ok()) return refuse(placed.error());
-    if (may_use_inputs(*state) && check_checkpoint_origin(*state)) check_trees();
+    if (check_own_runtime() && may_use_inputs(*state) && check_checkpoint_origin(*state))
+      check_trees();
+  }
+
+  /// A private queue has no other machine, so a job would wait forever if its runtime's test failed
+  /// after the admission. Returns false if the request is refused or has to wait for that test.
+  bool check_own_runtime() {
+    if (!context().local.reserve_job_number || !*asked_.job.requirement.image ||
+        asked_.job.allow_pending)
+      return true;
+    const Lender& lender = context().lender;
+    const auto runtime = lender.probed()
+                             ? choose_runtime(asked_.job.requirement, lender.probed()->host)
+                             : std::nullopt;
+    if (!lender.probed() || (runtime && !lender.runtimes().is_tested(*runtime))) {
+      runtime_wait_ = context().local.loop.after(milliseconds(20), [this] { submit(); });
+      return false;
+    }
+    std::string reasons;
+    for (const Finding& each : lender.runtimes().findings())
+      if (each.level != Finding::Level::ok) reasons += "\n" + each.subject + ": " + each.text;
+    if (runtime || reasons.empty()) return true;
+    refuse(Error{Code::unsupported, "no container runtime here can run this job" + reasons});
+    return false;
   }
 
   /// Refuses the request unless the submitter may read the checkpoints of the job that it repeats.
@@ -185,12 +217,23 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
       return session().trees.has_kept(tree) || context().trees.is_pinned(tree);
     });
     const auto found = [this](const Status& brought) {
-      if (brought.ok()) return admit_job();
+      if (brought.ok()) return store_variables();
       // The client has it, and is quicker than a search.
       refuse(brought.error().code == Code::not_found ? missing_inputs() : brought.error());
     };
     context().pulls.bring_all(std::move(trees), has_tree_, session().number(), guarded(found),
                               !has_tree_ || has_tree_ == context().local.identity.peer);
+  }
+
+  void store_variables() {
+    const std::string plain = encode_variables(asked_.job.spec);
+    if (plain.empty()) return admit_job();
+    *asked_.job.spec.caller = {};
+    session().trees.store_variables(plain, guarded([this](const Result<ContentId>& tree) {
+                                      if (!tree.ok()) return refuse(tree.error());
+                                      asked_.job.spec.variables_tree = tree.value();
+                                      admit_job();
+                                    }));
   }
 
   /// A call borrows its parent's CPUs and can mark it as blocked. A job connects as its owner or as
@@ -275,8 +318,9 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
       if (!note_.empty()) refused->message += " (" + note_ + ")";
       return answer(std::move(*refused));
     }
+    erase_private_values(std::get<command::Submit>(admitted).job.spec);
     if (!context().log_keys.seal(*state, std::get<command::Submit>(admitted).job.spec))
-      return answer(wire::Again{"the cluster is replacing the key that encrypts job variables"});
+      return answer(wire::Again{"the cluster is replacing the key that encrypts calls"});
     Command command = std::move(std::get<command::Submit>(admitted));
     if (const auto& reserve = context().local.reserve_job_number) {
       const Result<JobId> lowest = reserve(state->next_job());
@@ -326,7 +370,12 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
            state.package_list(owner, python->environment.packages).empty();
   }
 
+  bool is_from_caller() const {
+    return asked_.attached && (asked_.job.spec.calls || *asked_.job.requirement.guard_id != 0);
+  }
+
   void propose(Command command) {
+    if (is_from_caller()) context().follow.call_owners.add(session().number(), asked_.request);
     auto held = guarded([this] {
       held_ = true;
       look();
@@ -406,6 +455,7 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
     wire::Follow follow;
     follow.job = job;
     follow.attached = true;
+    follow.is_caller = is_from_caller();
     follow_job(context().follow, session(), question(), follow);
   }
 
@@ -417,6 +467,7 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
   bool held_ = false;
   bool answered_ = false;
   posix::Timer held_limit_;
+  posix::Timer runtime_wait_;
 };
 
 }  // namespace

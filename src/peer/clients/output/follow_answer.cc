@@ -57,6 +57,7 @@ class FollowAnswer : public AnsweringWith<FollowContext> {
   ~FollowAnswer() override {
     reads_.clear();
     if (has_sent_end_ && request_.attached) context().ended.delivered(request_.job);
+    if (has_sent_end_ && call_) context().call_owners.remove(session().number(), *call_);
   }
 
   void begin() override { route(); }
@@ -94,6 +95,7 @@ class FollowAnswer : public AnsweringWith<FollowContext> {
   Moment now() const { return context().local.loop.now(); }
 
   wire::Follow request_;
+  std::optional<RequestId> call_;  ///< set if the job ends with this client
   PeerId self_;
   OutputReads reads_;
   /// Set when a live request's tasks have ended. For other requests it is set at the start, because
@@ -120,6 +122,7 @@ void FollowAnswer::route() {
   if (job == nullptr) return route_unknown_job(state);
   if (!std::exchange(has_seen_job_, true)) {
     if (!is_authorized_ && !session().may_change(question(), job->id)) return;
+    if (*request_.is_caller) context().call_owners.add(session().number(), *(call_ = job->request));
     confirms_ = has_output_rows(*job);
     if (is_spread(*job->description)) {
       reads_.clear();  // while the log was closed, it may have been taken for a single job

@@ -18,6 +18,7 @@
 #include "gpl/core/copies.h"
 #include "gpl/core/explain.h"
 #include "gpl/core/fair_share.h"
+#include "gpl/core/packed_environment.h"
 #include "gpl/core/service.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
@@ -96,6 +97,7 @@ wire::JobNotes notes_here(const StatusContext& context, JobId job, bool details)
         file_retention(known->history_limits()).count_ms - HistoryLimits().age.count_ms;
   notes.unsaved = context.checkpoints.trouble_of(job);
   notes.client_gone = context.watch.is_client_gone(job);
+  notes.has_caller = context.call_owners.has_owner(job);
   // Before the keeper has told what there is it may be anything: who asks for it waits for that.
   const std::vector<Fence> latest = context.attempts.of(job, attempts_looked_at);
   notes.has_output = !context.attempts.complete() || !latest.empty();
@@ -238,8 +240,17 @@ class ListAnswer : public NotesAnswer {
         const JobRecord* job = current->find_job(id);
         return job == nullptr || !is_told_in_detail(*job);
       });
-      read_descriptions(in_detail, [this](const JobHistory::Descriptions& whole) {
-        if (const ClusterState* now = session().state_for(question())) tell_some(*now, whole);
+      read_with_variables(in_detail, seconds(2), [this](JobHistory::Descriptions whole) {
+        const ClusterState* now = session().state_for(question());
+        if (now == nullptr) return;
+        for (auto& [id, description] : whole)
+          if (const JobRecord* job = now->find_job(id);
+              job != nullptr && !session().owns(*job) &&
+              !job->description->spec.variables_tree->empty()) {
+            erase_private_values(description.spec);
+            description.spec.variables_tree = job->description->spec.variables_tree;
+          }
+        tell_some(*now, whole);
       });
     });
   }
@@ -269,6 +280,8 @@ class ListAnswer : public NotesAnswer {
       if (summary.is_own || session().has_every_right())
         summary.folder = job->description->spec.folder;
       taken += summary.failed_tasks.size() / ranges_like_a_job;
+      if (listing.whole != nullptr)
+        taken += encode_variables(listing.whole->spec).size() / (std::size_t{64} << 10U);
       if (!records_ || listing.whole == nullptr) continue;
       *summary.record = state.run_record(*job);
       taken += summary.tasks / ranges_like_a_job;

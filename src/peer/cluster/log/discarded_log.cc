@@ -16,7 +16,8 @@ std::string discarded_log_path(const std::string& state_directory, std::uint64_t
   return state_directory + "/peer/log-before-" + std::to_string(epoch);
 }
 
-Result<ClusterState> replay_closed_log(const std::string& path) {
+Result<ClusterState> replay_closed_log(const std::string& path,
+                                       std::map<JobId, JobDescription>* descriptions) {
   const auto disk = store::FolderDisk::open_to_read(path);
   if (!disk.ok()) return disk.error();
   const Result<std::vector<std::string>> names = disk.value()->list();
@@ -29,13 +30,16 @@ Result<ClusterState> replay_closed_log(const std::string& path) {
     auto loaded = Snapshots::load(*disk.value(), log.value().snapshot_name);
     if (!loaded.ok()) return loaded.error();
     state = std::move(loaded.value().state);
+    if (descriptions != nullptr) loaded.value().history.read_all(*disk.value(), *descriptions);
   }
   for (const raft::Entry& entry : log.value().restored.entries) {
     if (entry.kind != raft::EntryKind::command) continue;
     auto commands = wire::decode<std::vector<Command>>(entry.data);
     if (!commands.ok()) return commands.error();
     expand_burst(commands.value());
-    for (const Command& command : commands.value()) (void)state.apply(command);
+    for (const Command& command : commands.value())
+      for (auto& [id, whole] : state.apply(command).abridged)
+        if (descriptions != nullptr) descriptions->emplace(id, std::move(whole));
   }
   return state;
 }

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 
 #include "gpl/core/cluster_state.h"
@@ -12,7 +13,8 @@ namespace gpl::peer {
 std::string discarded_log_path(const std::string& state_directory, std::uint64_t epoch);
 
 /// Applies uncommitted entries too, because the log does not record which ones were committed.
-/// Blocks.
-Result<ClusterState> replay_closed_log(const std::string& path);
+/// `descriptions` gets those that the state has abridged. Blocks.
+Result<ClusterState> replay_closed_log(const std::string& path,
+                                       std::map<JobId, JobDescription>* descriptions = nullptr);
 
 }  // namespace gpl::peer

@@ -130,6 +130,12 @@ void JobHistory::found(Index index) {
 }
 
 /// The snapshot is there until this is done: what removes it comes later in the same lane.
+void JobHistory::Index::read_all(store::Disk& disk, Descriptions& all) const {
+  for (std::size_t number = 0; number < parts.size(); ++number)
+    for (const auto& [job, bytes] : read_descriptions(disk, *this, number).value_or({}).of_jobs)
+      decode_into(all, job, bytes);
+}
+
 void JobHistory::read(const std::vector<JobId>& jobs,
                       std::function<void(Descriptions)> told) const {
   const auto all = std::make_shared<Descriptions>();

@@ -28,6 +28,8 @@ class JobHistory {
     store::PartPlace end;  ///< of all its parts
     /// To be told each of its parts, in order.
     void note(const StatePart& part, std::size_t bytes);
+    /// Adds the descriptions that are readable (blocking).
+    void read_all(store::Disk& disk, std::map<JobId, JobDescription>& all) const;
   };
   using Descriptions = std::map<JobId, JobDescription>;
 

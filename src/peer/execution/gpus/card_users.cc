@@ -92,6 +92,11 @@ ForeignHolds find_foreign_holds(const std::vector<Accelerator>& cards,
   return found;
 }
 
+ForeignHolds ForeignHoldFilter::start(const ForeignHolds& found, Moment now) {
+  for (const auto& [device, holds] : found) cards_[device] = Card{now, now};
+  return update(found, now);
+}
+
 ForeignHolds ForeignHoldFilter::update(const ForeignHolds& found, Moment now) {
   std::erase_if(cards_, [&](const auto& each) { return !found.contains(each.first); });
   ForeignHolds published;

@@ -34,6 +34,8 @@ ForeignHolds find_foreign_holds(const std::vector<Accelerator>& cards,
 /// short tasks that follow do not each change the result. Does no I/O.
 class ForeignHoldFilter {
  public:
+  /// Takes the holds that exist at the start, and publishes all of them.
+  ForeignHolds start(const ForeignHolds& found, Moment now);
   /// Takes the result of a poll, and returns the holds to publish.
   ForeignHolds update(const ForeignHolds& found, Moment now);
 

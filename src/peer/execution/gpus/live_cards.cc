@@ -112,13 +112,17 @@ void LiveCards::probe_if_due() {
   schedule_.started();
   deps_.pool.ask(
       ticket_,
-      [cards = inventory_.working(), is_ending = is_ending_]() mutable {
+      [cards = inventory_.working(), is_ending = is_ending_, is_first = !is_probed_,
+       directory = deps_.local.state_folder]() mutable {
         probe::DeviceProbeOptions options;
         options.given_up = is_ending.get();
         options.loads_nvidia_uvm = true;
         probe::DeviceReport report = probe::probe_devices(options);
         cards.insert(cards.end(), report.accelerators.begin(), report.accelerators.end());
-        return Probed{std::move(report), ReservedCards(cards)};
+        Probed probed{std::move(report), ReservedCards(cards)};
+        if (is_first && !probed.reserved.empty())
+          probed.foreign_holds = find_foreign_holds(probed.report.accelerators, directory);
+        return probed;
       },
       [this, now](Probed probed) { take_probe(std::move(probed), now); }, Pool::Length::lengthy);
 }
@@ -153,6 +157,9 @@ void LiveCards::take_probe(Probed probed, Moment started_at) {
                 [&](const auto& each) { return card_with_id(watched_, each.first) == nullptr; });
   note_assignments();
   note_reservations(probed.reserved);
+  // The client that has started this peer asks at once, so these cannot wait for a second poll.
+  if (!is_probed_)
+    foreign_holds_ = hold_filter_.start(probed.foreign_holds, deps_.local.loop.now());
   for (const Accelerator& card : watched_) observe_probed(card, started_at);
 
   // A pool would conclude from a timeout that its workers have no GPUs.
@@ -253,7 +260,7 @@ void LiveCards::take(const probe::GpuReadings& readings) {
 }
 
 /// Finds out who uses the cards, and only then passes the samples on. Reservations are also read
-/// between samples, so that short local runs are noticed.
+/// between samples, so that short jobs of others are noticed.
 void LiveCards::attribute(Samples samples, const probe::GpuReadings& readings) {
   if (is_attributing_ || (watched_.empty() && turns_->empty())) return;
   is_attributing_ = true;

@@ -94,6 +94,7 @@ class LiveCards {
   struct Probed {
     probe::DeviceReport report;
     ReservedCards reserved;
+    ForeignHolds foreign_holds = {};  ///< only from the first probe
   };
   using Samples = std::map<std::string, CardSample>;
   struct Attributed {

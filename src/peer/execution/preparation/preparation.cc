@@ -7,12 +7,14 @@
 
 #include "gpl/attempt/cached_environment.h"
 #include "gpl/attempt/pixi_activation.h"
+#include "gpl/config/caller_variables.h"
 #include "gpl/config/job_accounts.h"
 #include "gpl/config/job_environment.h"
 #include "gpl/config/system_worker.h"
 #include "gpl/core/build_support.h"
 #include "gpl/core/environment_builds.h"
 #include "gpl/core/one_of.h"
+#include "gpl/core/packed_environment.h"
 #include "gpl/core/text.h"
 #include "peer/execution/preparation/task_trees.h"
 
@@ -41,6 +43,26 @@ bool may_decline(const ClusterState& state, const JobRecord& record, const Alloc
          !(record.gang && refuses_permanently(record.refused_by, self)) && !is_build(job) &&
          !is_notification(job) && job.spec.command.front().find('{') == std::string::npos &&
          state.peers().size() > 1;
+}
+
+/// The caller's values win if that environment was active, because they may have changed since.
+void merge_activation(probe::Activation activation, JobDescription& job) {
+  const Requirement& needs = job.requirement;
+  const CallerState* caller = job.spec.caller->get();
+  if (caller != nullptr && !activation.variables.empty()) {
+    const auto own = unpack_environment(caller->variables).value_or({});
+    const auto is_active = [&](const std::string& root) {
+      return std::ranges::count(own, EnvironmentVariable{"CONDA_PREFIX", root}) > 0;
+    };
+    if ((needs.python && is_active(needs.python->environment.root)) ||
+        (*needs.tools && is_active((*needs.tools)->root)))
+      std::erase_if(activation.variables, [&](const EnvironmentVariable& each) {
+        // Of a search path, a cluster's job has inherited only some entries.
+        return each.name != "CONDA_PREFIX" && (*needs.shell || !each.name.ends_with("PATH")) &&
+               std::ranges::count(own, each.name, &EnvironmentVariable::name) > 0;
+      });
+  }
+  probe::add_activation(activation, job.spec);
 }
 
 void let_read(std::optional<Isolation>& isolation, const std::string& directory) {
@@ -100,15 +122,30 @@ void Preparation::fail(const Fence& attempt, const FailedToStart& failed, bool e
 
 /// This comes first, because the later steps add variables.
 void Preparation::find_values(const Fence& attempt, Starting& starting) {
-  if (starting.order.description.spec.sealed->empty()) return find_account(attempt, starting);
+  const bool is_sealed = !starting.order.description.spec.sealed->empty();
+  if (!is_sealed && starting.order.description.spec.variables_tree->empty())
+    return find_account(attempt, starting);
   const JobRecord* job = deps_.replicated.known_job(starting.order.job);
   if (job == nullptr || job->has_ended()) return retries_.add(attempt);
-  const auto found = [this, attempt](Starting& asked, const Result<std::string>& values) {
+  const bool is_from_here = job->submitter.peer == deps_.local.identity.peer;
+  const auto found = [this, attempt, is_sealed, is_from_here](Starting& asked,
+                                                              const Result<std::string>& values) {
     JobSpec& spec = asked.order.description.spec;
     // An attempt that was stopped and assigned again may wait twice.
-    if (spec.sealed->empty()) return;
-    const Status restored = values.ok() ? restore_values(spec, values.value()) : values.error();
-    if (restored.ok()) return find_account(attempt, asked);
+    if (is_sealed ? spec.sealed->empty() : spec.variables_tree->empty()) return;
+    const Status restored = !values.ok() ? values.error()
+                            : is_sealed  ? restore_values(spec, values.value())
+                                         : restore_variables(spec, values.value());
+    // A job of a private queue that has become a cluster has all of its caller's variables.
+    if (*asked.order.description.requirement.shell && !is_from_here && *spec.caller) {
+      JobDescription in_cluster = asked.order.description;
+      *in_cluster.requirement.shell = {};
+      config::restrict_variables(**spec.caller, in_cluster);
+    }
+    if (restored.ok()) return find_values(attempt, asked);
+    if (const std::string reason = deps_.faults.unreachable_data(asked.order.job, attempt.task);
+        !reason.empty())
+      return give_back(attempt, reason);
     // Loss of contact must not fail the task, so only time with a reachable leader counts.
     const PeerId leader =
         deps_.replicated.is_open() ? deps_.replicated.consensus().facts().leader : PeerId{};
@@ -120,7 +157,8 @@ void Preparation::find_values(const Fence& attempt, Starting& starting) {
                                 "cannot decrypt the job's variables and arguments: " +
                                     restored.error().message + ". Submit the job again"});
   };
-  deps_.values.find(*job, then(starting_, attempt, found));
+  is_sealed ? deps_.values.find(*job, then(starting_, attempt, found))
+            : deps_.variables.find(*job, true, then(starting_, attempt, found));
 }
 
 void Preparation::find_account(const Fence& attempt, Starting& starting) {
@@ -364,7 +402,7 @@ void Preparation::activate_tools(const Fence& attempt, Starting& starting,
       if (!path->value.empty()) asked.order.tools_path = path->value;
       activation.variables.erase(path);
     }
-    probe::add_activation(activation, asked.order.description.spec);
+    merge_activation(activation, asked.order.description);
     if (!activation.warning.empty()) asked.input_remark += "gpl: " + activation.warning + "\n";
     find_python(attempt, asked);
   };
@@ -406,7 +444,7 @@ void Preparation::activate_python(const Fence& attempt, Starting& starting) {
       if (const std::size_t at = each.value.find(programs);
           each.name == "PATH" && at != std::string::npos && !asked.order.tools_path->empty())
         each.value.insert(at + programs.size(), *asked.order.tools_path + ":");
-    probe::add_activation(activation, asked.order.description.spec);
+    merge_activation(activation, asked.order.description);
     for (const std::string& warning : {asked.fallback_warning, activation.warning,
                                        unused_gpu_warning(deps_.lender, asked.order)})
       if (!warning.empty()) asked.remark = asked.remark.value_or("") + "gpl: " + warning + "\n";

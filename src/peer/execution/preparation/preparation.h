@@ -26,6 +26,7 @@
 #include "peer/execution/preparation/pending_attempts.h"
 #include "peer/storage/job_secrets.h"
 #include "peer/storage/job_trees.h"
+#include "peer/storage/stored_variables.h"
 #include "peer/storage/tree_pulls.h"
 
 namespace gpl::peer {
@@ -43,6 +44,7 @@ class Preparation {
     artifact::UnpackedTrees& unpacked;
     const JobSecrets& secrets;
     JobValues& values;
+    StoredVariables& variables;
     TreePulls& pulls;
     JobTrees& trees;
     const Lender& lender;
@@ -70,7 +72,7 @@ class Preparation {
  private:
   struct Starting : PreparedAttempts {
     std::optional<Moment> secrets_due = {};  ///< they were not found yet
-    std::optional<Moment> values_due = {};   ///< likewise, for JobSpec::sealed
+    std::optional<Moment> values_due = {};   ///< likewise, for encrypted values
     std::string fallback_warning = {};       ///< why it runs without its locked environment
     bool is_activated = false;
     bool has_arguments = false;

@@ -163,11 +163,6 @@ Result<RowFilter> row_filter(const cli::ParsedOptions& options) {
 }
 
 Result<JobListing> JobListing::fetch(std::vector<JobReference> references, wire::AskQueue request) {
-  for (const JobReference& reference : references)
-    if (std::getenv("GPL_BATCH_IS_LOCAL") != nullptr &&
-        number_variable("GPL_JOB_ID") == reference.job.value)
-      return Error{Code::unsupported,
-                   "job " + reference.text + " is a local run, which no cluster knows"};
   Result<std::unique_ptr<client::Session>> session = connect_to_cluster();
   if (!session.ok()) return session.error();
   std::set<JobId> ids;

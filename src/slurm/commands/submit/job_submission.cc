@@ -202,7 +202,7 @@ int submit_in_place(std::string_view program, slurm::InPlaceJob job, const Submi
     for (const std::string& warning : asked.value().warnings) report(program, warning);
   const auto session = connect_to_cluster(client::QueueUse::create);
   if (!session.ok()) return fail(program, session.error().message);
-  jobspec::size_batch_job(session.value().get(), asked.value(), asked.value().job, voice);
+  jobspec::size_batch_job(*session.value(), asked.value(), asked.value().job, voice);
   auto request = in_place_submission(asked.value(), job.directory, std::move(variables).value());
   if (!request.ok()) return fail(program, request.error().message);
   auto submission = client::Submission::begin(*session.value(), std::move(request).value(), voice);
