@@ -159,6 +159,7 @@ class Node:
                 self.process.wait(timeout=30)
             except subprocess.TimeoutExpired:
                 self.kill()
+        self.place.stop_private_queue()
 
         def is_gone():  # the keeper, which ends by itself but for jobs that the test has left running
             left = self.others()

@@ -54,7 +54,7 @@ def log(home):
 
 def test_a_followed_job_requeues_itself_with_its_checkpoint_and_secrets(home):
     home.env["TOKEN"] = "secret"
-    script(home, ["-x lab[1,3-9]"], f"""if {FIRST_RUN}; then
+    script(home, ["-x lab[1,3-9]", "--export=ALL"], f"""if {FIRST_RUN}; then
         mkdir -p state; echo saved > state/step; scontrol requeue $SLURM_JOB_ID; kill -KILL 0; fi
         echo $(cat state/step) $TOKEN $SLURM_RESTART_COUNT $GPL_PEER""")
     done = home("run", "--checkpoint", "state", "job.sbatch")
