@@ -39,7 +39,7 @@ _SCRIPT_ is a Slurm batch script with #SBATCH lines; see *gpl-sbatch*(7).
 ## General
 
 *--local*
-	Use the private queue of this machine, not a cluster.
+	Use the private queue of this machine, not a cluster, and print the number as in *L3*.
 
 *--peers* _HOST_[:_PORT_],...
 	Connect through these peers. See *--peers* in *gpl-run*(1).

@@ -556,7 +556,8 @@ No peer stays behind inside a job, in a Slurm allocation, or where *sbatch --ver
 or takes over 2 seconds. *gpl run* and calls then get a _child peer_, which ends with them, so their
 jobs cannot be detached. Other commands find those jobs once that peer has ended. Work that would outlive
 its command, such as that of *gpl submit*, is refused. A child peer is also used if the running peer has other
-namespaces, CPU affinity, version or _gpl.toml_ than the command.
+namespaces, CPU affinity, version or _gpl.toml_ than the command. In a job of the private queue, commands use that
+queue, except a plain run with *--cpus* and no GPU.
 
 While you have a key, a membership or *peers*, or if the system worker denies you access, *gpl submit*
 uses the private queue only with *--local*.

@@ -512,9 +512,8 @@ def test_an_empty_tree_a_large_hole_and_many_small_files_arrive(peer):
     assert result.stdout == b"%d\n1001\n999" % (300 * MEG)
 
 
-@pytest.mark.parametrize("words", [["--env", "A=" + "x" * 100_000, "--", "true"],
-                                   ["--env", "A=" + "x" * 100_000, "--", "echo", "x" * 100_000]])
-def test_what_is_too_long_for_the_log_is_refused(peer, words):
+def test_what_is_too_long_for_the_log_is_refused(peer):
+    words = [*(f"--out={number}{'x' * 200}" for number in range(400)), "--", "true"]
     for verb in ("run", "submit"):
         result = peer.place(verb, *words)
         assert result.returncode == 125 and result.stdout == b""

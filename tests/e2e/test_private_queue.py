@@ -92,6 +92,16 @@ def test_plain_runs_wait_for_no_cpu(run):
     assert [client.communicate(timeout=60) for client in clients] == [(b"", b"")] * count
 
 
+def test_a_plain_run_passes_a_sweep_that_fills_the_machine(run):
+    ok(run, "submit", "--array", f"0-{2 * worker_cpus()}", "--", "sleep", "300")
+    assert ok(run, "run", "--", "echo", "passed") == "passed"
+
+
+def test_a_nested_run_does_not_wait_for_its_parent(run):
+    whole = ("run", "--cpus", str(worker_cpus()), "--")
+    assert ok(run, *whole, "gpl", "run", "--", "gpl", *whole, "echo", "nested") == "nested"
+
+
 def test_the_queue_keeps_no_pipe_of_its_first_caller(run):
     assert run.bash("gpl run -- echo done 3>&1 4>&2 | cat").stdout == b"done\n"
     assert peer_of(run)

@@ -51,7 +51,6 @@ struct SessionScene {
                        *storage,
                        results,
                        execution,
-                       {},
                        [](const std::function<void(Status)>& done) { done(success()); },
                        [] { return false; }};
   std::map<PeerId, std::unique_ptr<mesh_scene::Hand>> links;

@@ -315,6 +315,9 @@ int run(Call& call) {
   if (const std::optional<int> code = report_skipped(asked, voice)) return *code;
   client::ClusterChoice choice = cluster_choice(asked.options, client::QueueUse::attached);
   choice.is_plain = jobspec::is_plain_run(asked);
+  // In the queue of its enclosing job, it could wait forever for that job's CPUs.
+  if (choice.is_plain && asked.job.requirement.gpus == 0 && asked.job.requirement.cpus)
+    client::leave_enclosing_queue(choice);
   // A child peer would not know those jobs.
   if (jobspec::refers_to_queue(asked) && config::find_private_queue(folders.state))
     choice.queue = client::QueueUse::if_present;
@@ -386,7 +389,8 @@ int submit(Call& call) {
   if (!job.ok()) return complain_of(job.error(), exit_failed);
   if (options.has("json"))
     return print(to_text({{"schema", 1}, {"job", job.value().id}}), exit_failed);
-  return print(std::to_string(job.value().id.value) + "\n", exit_failed);
+  const std::string prefix = options.has("local") ? "L" : "";
+  return print(prefix + std::to_string(job.value().id.value) + "\n", exit_failed);
 }
 
 int attach(Call& call) {

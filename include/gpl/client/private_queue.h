@@ -25,6 +25,9 @@ std::string private_queue_directory(const config::Folders& folders);
 Result<std::unique_ptr<Session>> open_private_queue(const config::Folders& folders, QueueUse use,
                                                     const Voice& voice, bool is_plain = false);
 
+/// In a job of a private peer, makes `choice` lead to a new child peer instead of that one.
+void leave_enclosing_queue(ClusterChoice& choice);
+
 /// The error for a starter of the queue that has failed with this output.
 Error queue_start_error(std::string_view output);
 

@@ -76,18 +76,10 @@ std::string daemon_obstacle() {
 }
 
 /// Returns whether the peer was started, as opposed to found running.
-Result<bool> start_private_peer(QueueUse use, bool creates) {
-  const std::string obstacle = daemon_obstacle();
-  if (use == QueueUse::create && !obstacle.empty())
-    return Error{Code::not_found,
-                 "work that outlives this command needs a cluster, and gpl leaves no private queue "
-                 "running because " +
-                     obstacle +
-                     ". Use 'gpl run', or run 'gpl worker --detach' to start a cluster here. On a "
-                     "login node, use 'gpl coordinator --detach'"};
+Result<bool> start_private_peer(bool creates) {
   posix::Command command = posix::command_here(
       {posix::own_program(), "__service", "queue", creates ? "create" : "resume"});
-  if (!obstacle.empty()) command.argv.emplace_back("brief");
+  if (!daemon_obstacle().empty()) command.argv.emplace_back("brief");
   command.working_folder = "/";
   posix::ToolRun starter(command);
   const bool has_run = starter.failure() == 0;
@@ -97,7 +89,7 @@ Result<bool> start_private_peer(QueueUse use, bool creates) {
 
 Result<std::unique_ptr<Session>> connect_to_queue(const config::Folders& folders, PeerPlace place,
                                                   QueueUse use, const Voice& voice) {
-  place.start_peer = [state = folders.state, directory = place.queue_directory, use, &voice,
+  place.start_peer = [state = folders.state, directory = place.queue_directory, &voice,
                       creates = !config::find_private_queue(folders.state),
                       announces = use == QueueUse::create]() mutable -> Result<bool> {
     // Its socket would lead to the worker that has taken its place.
@@ -107,7 +99,7 @@ Result<std::unique_ptr<Session>> connect_to_queue(const config::Folders& folders
     };
     Result<bool> started = !creates && (is_inside_queue() || is_gone())
                                ? Result(false)
-                               : start_private_peer(use, std::exchange(creates, false));
+                               : start_private_peer(std::exchange(creates, false));
     if (started.ok() && is_gone())
       return Error{Code::not_found, "the private queue was moved or deleted meanwhile"};
     if (started.ok() && started.value() && std::exchange(announces, false))
@@ -180,6 +172,13 @@ Result<std::unique_ptr<Session>> open_private_queue(const config::Folders& folde
   if (use == QueueUse::if_present && !config::find_private_queue(folders.state) &&
       !config::has_jobs_to_import(folders.state))
     return std::unique_ptr<Session>();
+  if (const std::string why =
+          use == QueueUse::create && !is_inside_queue() ? daemon_obstacle() : "";
+      !why.empty())
+    return Error{Code::not_found,
+                 "work that outlives this command needs a cluster, because " + why +
+                     ". Use 'gpl run', or run 'gpl worker --detach' to start a cluster here. On a "
+                     "login node, use 'gpl coordinator --detach'"};
   PeerPlace place;
   place.queue_directory = private_queue_directory(folders);
   const Result<std::string> socket = config::socket_path(place.queue_directory, "peer.sock");
@@ -204,6 +203,13 @@ Result<std::unique_ptr<Session>> open_private_queue(const config::Folders& folde
         !risk.empty())
       voice.complain("warning: submitted jobs will be killed when you log out, because " + risk);
   return session;
+}
+
+void leave_enclosing_queue(ClusterChoice& choice) {
+  ::unsetenv(child_peer_variable);
+  if (!is_inside_queue() || choice.peers != config::private_queue_url) return;
+  ::unsetenv("GPL_PEERS");
+  choice.local = true;
 }
 
 Error queue_start_error(std::string_view output) {

@@ -74,10 +74,14 @@ class Newcomer {
 };
 
 std::vector<command::Placing> Newcomer::place() {
+  const Requirement& needs = description_.requirement;
+  const bool takes_cpu = needs.cpus || needs.reserves_default_cpu() || *needs.is_exclusive;
+  // A job that reserves nothing delays no other.
+  const bool takes_turn = takes_cpu || needs.gpus > 0 || needs.memory_bytes;
   // Each may have to be looked at once.
-  if (!search_.has_free_cpu() || search_.rooms().size() > most_checks) return {};
+  if ((takes_cpu && !search_.has_free_cpu()) || search_.rooms().size() > most_checks) return {};
   const QueuePlace own{description_.priority, state_.next_job()};
-  for (auto job = state_.placeable_after({}); job && *job < own;
+  for (auto job = state_.placeable_after({}); takes_turn && job && *job < own;
        job = state_.placeable_after(job)) {
     if (in_front_.size() == most_in_front) return {};
     in_front_.push_back(*job);
