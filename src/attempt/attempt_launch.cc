@@ -326,8 +326,6 @@ DeviceHold hold_of(const AttemptOrder& order, const AttemptSite& site) {
   return hold;
 }
 
-std::string_view keeper_directory_of(const AttemptSite& site) { return site.options.state_folder; }
-
 /// Completes the sentence "waiting for ...".
 std::string reservation_failure(const Error& error) {
   return "a GPU reservation (" + error.message + ")";
@@ -335,36 +333,18 @@ std::string reservation_failure(const Error& error) {
 
 DeviceTry in_the_way(std::string what) { return {{}, std::move(what)}; }
 
-/// Requires that it is this process's turn to place.
-DeviceTry choose_devices(AttemptOrder& order, const AttemptSite& site, const DeviceLedger& ledger) {
-  const Requirement& asked = order.description.requirement;
-  PeerView here = view_of(site.offer);
-  here.reported_at = posix::wall_clock();
-  here.holds = ledger.obstacles(here.accelerators, keeper_directory_of(site));
-  const Fit fit = judge(asked, here, *here.reported_at);
-  if (!fit.fits()) return in_the_way(fit.reasons.front().text);
-  Result<std::vector<posix::Fd>> locks =
-      ledger.take(*fit.placement, here.accelerators, hold_of(order, site), here.holds,
-                  keeper_directory_of(site));
-  if (!locks.ok()) return in_the_way(reservation_failure(locks.error()));
-  Allocation allocation = allocation_of(asked, *fit.placement, here);
-  if (*asked.locked) allocation.environment = order.allocation.environment;
-  order.allocation = std::move(allocation);
-  return {std::move(locks).value(), {}};
-}
-
 DeviceTry take_allocated(const AttemptOrder& order, const AttemptSite& site,
                          const DeviceLedger& ledger) {
   DeviceTry tried;
   for (const DeviceClaim& claim : order.allocation.devices) {
     const Accelerator* device = find_device(site.offer.accelerators, claim.device);
     if (device == nullptr) return in_the_way("a device that is no longer present on this machine");
-    const std::vector<DeviceHold> holds = ledger.obstacles({*device}, keeper_directory_of(site));
+    const std::vector<DeviceHold> holds = ledger.obstacles({*device}, site.options.state_folder);
     const std::string holder = obstacle_of(claim, site, *device, holds);
     if (!holder.empty()) return in_the_way(device->id + ", which is in use by " + holder);
     Result<std::vector<posix::Fd>> locks =
         ledger.take({{claim.device}, claim.shared_memory_bytes, std::nullopt}, {*device},
-                    hold_of(order, site), holds, keeper_directory_of(site));
+                    hold_of(order, site), holds, site.options.state_folder);
     if (!locks.ok()) return in_the_way(reservation_failure(locks.error()));
     for (posix::Fd& lock : locks.value()) tried.locks.push_back(std::move(lock));
   }
@@ -386,7 +366,7 @@ std::vector<DeviceChoice> awaited_devices(const AttemptOrder& order, const Attem
 void claim_turns(const AttemptOrder& order, const AttemptSite& site, const DeviceLedger& ledger,
                  DeviceTurns& turns) {
   DeviceTurns before = std::exchange(turns, {});
-  const std::string_view keeper = keeper_directory_of(site);
+  const std::string_view keeper = site.options.state_folder;
   for (const DeviceChoice& choice : awaited_devices(order, site)) {
     const Accelerator* device = find_device(site.offer.accelerators, choice);
     if (device == nullptr) continue;
@@ -690,15 +670,13 @@ std::vector<std::string> job_environment(const EnvironmentSource& source) {
   return entries;
 }
 
-DeviceTry take_devices(AttemptOrder& order, const AttemptSite& site, DeviceTurns& turns) {
-  const bool chosen = !order.allocation.devices.empty();
-  if (!chosen && order.description.requirement.gpus == 0) return {};
+DeviceTry take_devices(const AttemptOrder& order, const AttemptSite& site, DeviceTurns& turns) {
+  if (order.allocation.devices.empty()) return {};
   const Result<DeviceLedger> ledger = DeviceLedger::open(site.options.lock_folders);
   if (!ledger.ok()) return in_the_way(reservation_failure(ledger.error()));
   const Result<posix::Fd> turn = ledger.value().begin_placing();
   if (!turn.ok()) return in_the_way(reservation_failure(turn.error()));
-  DeviceTry tried = chosen ? take_allocated(order, site, ledger.value())
-                           : choose_devices(order, site, ledger.value());
+  DeviceTry tried = take_allocated(order, site, ledger.value());
   if (!tried.obstacle.empty()) {
     claim_turns(order, site, ledger.value(), turns);
     return tried;

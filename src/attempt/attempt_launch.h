@@ -77,9 +77,8 @@ struct DeviceTry {
 };
 /// The results of DeviceLedger::claim_turn, by Accelerator::id.
 using DeviceTurns = std::map<std::string, posix::Fd>;
-/// Those that the order allocates. One that asks for some and has none was placed by nobody: they
-/// are chosen here, of all that are free. Keep `turns` until the next try.
-DeviceTry take_devices(AttemptOrder& order, const AttemptSite& site, DeviceTurns& turns);
+/// Those that the order allocates. Keep `turns` until the next try.
+DeviceTry take_devices(const AttemptOrder& order, const AttemptSite& site, DeviceTurns& turns);
 
 /// Returns the directory in which the job's command starts, if its copy is at `work`.
 inline std::string job_directory_in(const std::string& work, const JobSpec& spec) {

@@ -272,10 +272,8 @@ void AttemptRun::place(Moment now) {
 }
 
 bool AttemptRun::make_ready() {
-  const bool chooses_devices =
-      order_.allocation.devices.empty() && order_.description.requirement.gpus > 0;
-  return phase_ == Phase::placing && !chooses_devices && !mounts_->awaits_hiding_check() &&
-         lock_cache() && prepare().ok();
+  return phase_ == Phase::placing && !mounts_->awaits_hiding_check() && lock_cache() &&
+         prepare().ok();
 }
 
 void AttemptRun::line_up(AttemptRun& before) {

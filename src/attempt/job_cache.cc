@@ -20,11 +20,8 @@ namespace gpl::attempt {
 namespace {
 
 constexpr std::size_t cache_name_digits = 16;
-constexpr const char* local_cache_name = "local";
 
-/// A local run needs no hash, whose library would add to its start-up time.
 std::string cache_name_of(const std::string& owner_key) {
-  if (owner_key == local_cache_name) return owner_key;
   return artifact::digest_of(owner_key).hex().substr(0, cache_name_digits);
 }
 
@@ -32,8 +29,7 @@ std::string cache_name_of(const std::string& owner_key) {
 bool is_job_cache_path(std::string_view path) {
   const std::vector<std::string_view> parts = split(path, '/');
   for (std::size_t i = 0; i + 2 < parts.size(); ++i)
-    if (parts[i] == caches_directory &&
-        (parts[i + 1].size() == cache_name_digits || parts[i + 1] == local_cache_name) &&
+    if (parts[i] == caches_directory && parts[i + 1].size() == cache_name_digits &&
         parts[i + 2] == cache_files_directory)
       return true;
   return false;
@@ -75,7 +71,7 @@ posix::Fd lock_environment(int owner, const std::string& name, int operation) {
 
 std::string cache_key(const Submitter& owner, const Isolation* isolation) {
   // Code that was cached under one account must not run under another.
-  return (owner == Submitter{} ? local_cache_name : owner_of(owner)) +
+  return owner_of(owner) +
          (isolation != nullptr ? " as " + std::to_string(isolation->account.uid) : "");
 }
 

@@ -371,6 +371,6 @@ def test_no_task_begins_because_the_one_before_it_is_cancelled(queue):
         assert ran.read_text().split()[-1] == "300"
 
 
-def test_a_folder_for_the_output_is_not_passed_over_without_a_peer(run):
+def test_the_private_queue_fills_a_folder_for_the_output(run):
     done = run("run", "--local", "--output-dir", "logs", "--", "echo", "x")
-    assert (done.returncode, done.stdout) == (2, b"") and b"--output-dir" in done.stderr
+    assert (done.returncode, done.stdout) == (0, b"") and [path.read_text() for path in (run.work / "logs").glob("*.out")] == ["x\n"]

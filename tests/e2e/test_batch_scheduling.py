@@ -118,7 +118,6 @@ def test_a_job_waits_for_its_begin_time(home):
     assert status(home, late)["reason"] == "begin_time"
     assert b"--begin time is in 1d23h" in home("explain", late).stdout
     ok(home, "cancel", late)
-    assert b"--begin needs a cluster" in home("run", "--local", script(home, ["-b now+1day"], "true")).stderr
 
 
 def test_an_exclusive_job_and_a_singleton_run_alone(home):

@@ -97,7 +97,7 @@ def test_stdin_reaches_the_worker(places):
     data = os.urandom(3 * MEG)
     result = home("run", "--stdin", "--on", worker.name, "--", "sha256sum", input=data)
     assert result.stdout.split()[0].decode() == hashlib.sha256(data).hexdigest()
-    assert home("run", "--on", worker.name, "--", "cat", input=b"unread").stdout == b""
+    assert home("run", "--on", worker.name, "--", "cat", input=b"piped").stdout == b"piped"
     early = home("run", "--stdin", "--on", worker.name, "--", "head", "-c", "4", input=data)
     assert (early.returncode, early.stdout) == (0, data[:4])
 

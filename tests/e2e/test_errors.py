@@ -161,7 +161,7 @@ def test_a_disk_that_is_full_before_the_command_starts_is_told(run, small_disk):
         file.write(os.urandom(40 << 20))
     done = small_disk(f"{{ gpl run -- touch {run.base}/ran; echo $?; }}")
     assert lines(done.stdout) == ["125"]
-    assert "No space left" in said(done)
+    assert "does not have enough space" in said(done)
     assert not (run.base / "ran").exists()
 
 

@@ -232,8 +232,8 @@ def test_a_taken_local_port_fails_before_the_job_is_submitted(laptop):
     assert said(laptop, "run", "--", "sh", "-c", "echo $GPL_JOB_ID {port} $PORT") == "1 {port}\n"
 
 
-def test_a_local_run_without_the_placeholder_gets_the_port_itself(gpl):
+def test_a_plain_run_is_relayed_too(gpl):
     with machines(gpl, 1) as (alone,):
-        run_with_forward(alone, port=8888)
+        run_with_forward(alone)
         eventually(lambda: socket_in(alone).connect_ex(("127.0.0.1", 8888)) == 0)
-        assert Port(alone, 8888).get()["env"]["PORT"] == "8888"
+        assert Port(alone, 8888).get()["env"]["PORT"] != "8888"

@@ -187,12 +187,12 @@ def test_a_reader_that_goes_away_stops_the_job(peer):
     eventually(lambda: not status(peer)["active"], 30)
 
 
-def test_stdin_is_passed_on_when_asked_for(peer):
+def test_stdin_is_passed_on(peer):
     data = bytes(range(256)) * 4096
     result = peer.place("run", "--stdin", "--", "sha256sum", input=data)
     import hashlib
     assert result.stdout.split()[0].decode() == hashlib.sha256(data).hexdigest()
-    assert peer.place("run", "--", "cat", input=b"unread").stdout == b""
+    assert peer.place("run", "--", "cat", input=b"piped").stdout == b"piped"
 
 
 def test_signals_go_to_the_job(peer):

@@ -9,7 +9,7 @@ from test_finding import install
 from test_habits import job, said
 
 
-OWN_OPTIONS = {"failed", "missing", "resume", "as-it-was", "everyone", "json", "quiet", "peers", "help",
+OWN_OPTIONS = {"local", "failed", "missing", "resume", "as-it-was", "everyone", "json", "quiet", "peers", "help",
                "generation", "append"}
 KEPT_OPTIONS = {"each-file", "chunk", "skip-existing"}  # a rerun refuses them
 SAMPLES = {"": "", "N": "2", "DUR": "1h", "SIZE": "1G"}  # by the placeholder in --help

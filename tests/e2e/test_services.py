@@ -307,7 +307,6 @@ for wrong in gpulayer.forward("missing"), gpulayer.serve(["no-such-program"], na
     ("serve --name a --ready health -- true", "such as /health"),
     ("serve --name a --port 65536 -- true", "from 1 to 65535"),
     ("serve --name a --service a -- true", "cannot use itself"),
-    ("run --service a -- true", "--service needs a cluster"),
     ("run --forward http -- true", "is not PORT or ADDR:PORT"),
     ("forward a", "and a local port"),
     ("forward a 8000:80", "--remote-port"),

@@ -111,11 +111,11 @@ def test_names_cannot_control_the_terminal_or_add_lines(sh):
     assert "\x1b" not in sh("sacct; scontrol show job")
 
 
-def test_a_local_run_is_not_taken_for_the_clusters_job_with_its_number(sh, run):
+def test_the_job_of_a_child_peer_is_not_taken_for_the_clusters_job_with_its_number(sh, run):
     sh("sbatch -H -J kept --wrap true")
     (run.work / "job.sh").write_text("#!/bin/bash -e\n#SBATCH -t 1\nscontrol show job $SLURM_JOB_ID\n"
                                      "! scontrol update JobId=$SLURM_JOB_ID JobName=changed\n")
-    assert sh("gpl run --local job.sh 2>&1").count("job 1 is a local run") == 2
+    assert sh("SLURM_JOB_ID=7 gpl run --local job.sh 2>&1").count("job 1 is in no queue") == 2
     assert sh("squeue -h -o %j") == "kept\n"
 
 

@@ -61,7 +61,7 @@ def test_the_signal_spares_a_shell_that_does_not_handle_it(run):
 def test_the_signal_and_the_grace_period_apply_to_the_time_limit_of_a_local_run(run):
     done = run("run", "--time-limit", "2s", "--signal", "usr1@500ms", "--grace", "300ms", "--", PYTHON, "-c", STUBBORN)
     assert (done.returncode, done.stdout.split()) == (124, [b"ready", b"SIGUSR1", b"SIGTERM"])
-    assert b"SIGKILL in 300ms" in done.stderr
+    assert b"time limit of 2s" in done.stderr
 
 
 @pytest.mark.parametrize("options, words", [

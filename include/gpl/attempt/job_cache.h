@@ -33,8 +33,7 @@ inline constexpr const char* pinned_marker = "pinned-by-users";
 /// invalid if that fails.
 posix::Fd lock_environment(int owner, const std::string& name, int operation);
 
-/// The key of an attempt's cache. `isolation` is null if it has none. A local run's Submitter is
-/// the default one.
+/// The key of an attempt's cache. `isolation` is null if it has none.
 std::string cache_key(const Submitter& owner, const Isolation* isolation);
 
 /// An owner's open cache directory. The attempts of one process share it, in one thread.

@@ -210,7 +210,6 @@ void Keeper::leave() {
 }
 
 void Keeper::step() {
-  spare_room_.look(loop_.now());
   family_.reap();
   guards_end_at_ = family_.end_idle(loop_.now());
   step_links();
@@ -221,6 +220,9 @@ void Keeper::step() {
     if (KeptAttempt* run = find(over.fence)) run->end(over.grace);
   admission_.prepare_waiting();
   const bool copies_go_on = copies_.step();
+  spare_room_.look(loop_.now(), std::ranges::all_of(attempts_, [](const auto& each) {
+                     return each.second->ended();
+                   }));
   step_attempts();
   const bool is_marked = ends_.step();
   if (recovery_ && ends_.can_recover()) recover(*std::exchange(recovery_, std::nullopt));

@@ -15,7 +15,8 @@ class SpareRoom {
   /// `folder` stays open.
   explicit SpareRoom(int folder) : folder_(folder) {}
   /// Takes it when there is plenty, and gives it back when there is nothing. Cheap.
-  void look(Moment now);
+  /// While no job runs, that includes the last room, which the peer needs to record results.
+  void look(Moment now, bool is_idle);
   /// A little more, which no job that runs can use up: for the end of the output of one that is
   /// over.
   void give_last() { last_.reset(); }
@@ -28,6 +29,7 @@ class SpareRoom {
   posix::Fd file_;
   posix::Fd last_;
   Moment look_at_;
+  bool was_idle_ = true;
 };
 
 }  // namespace gpl::attempt

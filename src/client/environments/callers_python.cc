@@ -11,6 +11,7 @@
 #include "client/environments/tool_environment.h"
 #include "client/functions/module_files.h"
 #include "gpl/artifact/git_copy.h"
+#include "gpl/attempt/cached_environment.h"
 #include "gpl/client/project_layout.h"
 #include "gpl/client/upload_check.h"
 #include "gpl/core/build_support.h"
@@ -266,6 +267,10 @@ static Status settle_environment(Session& session, SubmissionRequest& request, c
 Status settle_python(Session& session, SubmissionRequest& request, const Voice& voice) {
   if (Status settled = settle_environment(session, request, voice); !settled.ok()) return settled;
   if (request.skips_directory && request.python_is_settled) return success();
+  // A build in the private queue inherits the caller's compiler settings.
+  if (Requirement& needs = request.job.requirement;
+      *needs.shell && *needs.locked && !request.python_is_settled)
+    **needs.locked = attempt::with_own_toolchain(**needs.locked);
   return check_activation_scripts(request, voice);
 }
 

@@ -207,6 +207,7 @@ class Attendance {
   std::optional<TransferWatch> transfers_;
   std::optional<NotTaken> not_taken_;
   bool said_lost_ = false;
+  bool has_output_ = false;
   bool has_lost_output_ = false;     ///< stdout or stderr could not be written
   bool lacks_a_file_ = false;        ///< of the folder for output
   int looks_after_end_ = 0;          ///< while its end is not told here
@@ -405,6 +406,7 @@ void Attendance::told(wire::Answer&& answer) {
     queue_.reset();
     build_.reset();
     looks_after_end_ = 0;  // it is only much
+    has_output_ = true;
     if (terminal_) terminal_->hand_over();
     if (attachment_.spec.calls) show_answers(*output);
     output_.take(std::move(*output));
@@ -495,9 +497,10 @@ void Attendance::interrupt(int number) {
 void Attendance::on_state(const wire::Answer& answer, int number) {
   const auto* list = std::get_if<wire::JobList>(&answer);
   // One that is starting for long waits for its files.
-  const bool is_slow = list != nullptr && !list->jobs.empty() &&
-                       list->jobs.front().status.state == JobState::starting &&
-                       ++signal_tries_ > most_signal_tries;
+  const bool is_slow =
+      list != nullptr && !list->jobs.empty() &&
+      list->jobs.front().status.state == JobState::starting &&
+      (++signal_tries_ > most_signal_tries || (attachment_.ends_with_client && !has_output_));
   if (!is_slow && (list == nullptr || list->jobs.empty() || !is_waiting(list->jobs.front()))) {
     return pass_on(number);
   }

@@ -120,15 +120,6 @@ void OutputQueue::write() {
   wait();
 }
 
-void OutputQueue::redirect(int target) {
-  writable_.cancel();
-  watched_ = false;
-  sink_ = Sink(target);
-  source_directory_.clear();
-  failed_ = false;
-  write();
-}
-
 /// As if it were written: the job is not to wait for it.
 void OutputQueue::pass_over() {
   for (const Piece& piece : std::exchange(pieces_, {}))

@@ -70,8 +70,6 @@ class OutputQueue {
   void add_words(const wire::Position& at, std::string words, std::size_t stand_for);
   /// On a terminal, Python tracebacks then name the files of this local directory.
   void show_sources_in(const std::string& directory);
-  /// Goes on into another descriptor, with what was not handed on first.
-  void redirect(int target);
   /// What was not handed on is forgotten.
   void drop();
   bool drained() const { return pieces_.empty(); }

@@ -18,7 +18,6 @@
 #include "gpl/core/copies.h"
 #include "gpl/core/explain.h"
 #include "gpl/core/fair_share.h"
-#include "gpl/core/packed_environment.h"
 #include "gpl/core/service.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
@@ -244,12 +243,8 @@ class ListAnswer : public NotesAnswer {
         const ClusterState* now = session().state_for(question());
         if (now == nullptr) return;
         for (auto& [id, description] : whole)
-          if (const JobRecord* job = now->find_job(id);
-              job != nullptr && !session().owns(*job) &&
-              !job->description->spec.variables_tree->empty()) {
-            erase_private_values(description.spec);
-            description.spec.variables_tree = job->description->spec.variables_tree;
-          }
+          if (const JobRecord* job = now->find_job(id); job != nullptr && !session().owns(*job))
+            *description.spec.caller = {};
         tell_some(*now, whole);
       });
     });

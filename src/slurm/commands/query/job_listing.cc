@@ -163,6 +163,10 @@ Result<RowFilter> row_filter(const cli::ParsedOptions& options) {
 }
 
 Result<JobListing> JobListing::fetch(std::vector<JobReference> references, wire::AskQueue request) {
+  for (const JobReference& reference : references)
+    if (std::getenv("GPL_CHILD_PEER") != nullptr &&
+        number_variable("GPL_JOB_ID") == reference.job.value)
+      return Error{Code::unsupported, "job " + reference.text + " is in no queue until it ends"};
   Result<std::unique_ptr<client::Session>> session = connect_to_cluster();
   if (!session.ok()) return session.error();
   std::set<JobId> ids;
