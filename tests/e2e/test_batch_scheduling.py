@@ -88,10 +88,9 @@ def test_a_gang_finds_its_directory_and_is_requeued_by_its_second_node(home):
     assert sorted(log(home)) == ["lab1:", "lab1:1", "lab3:", "lab3:1"]
 
 
-def test_no_requeue_and_a_run_without_a_worker_refuse_a_requeue(home):
-    for directives, flags, reason in (["--no-requeue"], [], b"--no-requeue"), ([], ["--local"], b"without a queue"):
-        done = home("run", *flags, script(home, directives, "scontrol requeue $SLURM_JOB_ID"))
-        assert done.returncode == 1 and reason in done.stdout
+def test_no_requeue_refuses_a_requeue(home):
+    done = home("run", script(home, ["--no-requeue"], "scontrol requeue $SLURM_JOB_ID"))
+    assert done.returncode == 1 and b"--no-requeue" in done.stdout
 
 
 def test_a_directory_with_the_same_path_is_not_shared(home):

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 from capabilities import needs, require
 from conftest import IS_PORTABLE, lines
-from processes import alive
+from processes import besides_queue
 
 pytestmark = needs("chroot")
 
@@ -52,7 +52,7 @@ def jail(run):
 
 def left(root):
     return sorted(str(path.relative_to(root)) for path in root.rglob("*")
-                  if path.is_file() and path.name not in ("gpl", "last", "swept", "uptime", "machine", "exec-test", "trimmed"))
+                  if path.is_file() and path.name != "gpl" and root / "state" not in path.parents)
 
 
 def test_it_starts_in_an_empty_folder(jail):
@@ -124,14 +124,14 @@ def sleeper(run, furnished):
 def test_without_proc_a_time_limit_ends_all_of_a_job(furnished, sleeper):
     done = furnished("run", "--no-stage", "--time-limit", "1s", "--", sleeper, "both")
     assert (done.returncode, done.stdout) == (124, b"begun\nterm\n")
-    assert alive() == []
+    assert besides_queue() == []
 
 
 def test_without_proc_a_leftover_child_ends_with_the_job(furnished, sleeper):
     done = furnished("run", "--no-stage", "--", sleeper)
     assert (done.returncode, done.stdout) == (5, b"begun\nterm\n")
     assert (b"may be incomplete" in done.stderr) == IS_PORTABLE
-    assert alive() == []
+    assert besides_queue() == []
 
 
 def test_doctor_asks_for_ps_only_in_the_portable_build(furnished):

@@ -15,8 +15,8 @@ BALLAST = "x" * 50_000
 
 def run_with_ballast(node, count):
     """More than a MiB of descriptions: they go into a snapshot. Returns the first job."""
-    jobs = [node.submit("--env", f"NUMBER={number}", "--", "sh", "-c",
-                        'echo "$NUMBER ${#0} ${#1}"', BALLAST, "y" * 2000) for number in range(count)]
+    jobs = [node.submit("--", "sh", "-c",
+                        f'echo "{number} ${{#0}} ${{#1}}"', BALLAST, "y" * 2000) for number in range(count)]
     assert node("wait", "all").returncode == 0
     eventually(lambda: list(node.state().glob("peer/log/snapshot-*")), 30, "a snapshot")
     return jobs[0]

@@ -73,7 +73,8 @@ std::vector<std::string> scope_launcher() {
 /// `words` come before the program.
 Status start_keeper(std::vector<std::string> words, const std::string& program,
                     const std::string& state_folder, std::uint32_t generation) {
-  const posix::Fd in(::open("/dev/null", O_RDONLY | O_CLOEXEC));
+  posix::Fd in(::open("/dev/null", O_RDONLY | O_CLOEXEC));
+  if (!in.valid()) in.reset(::fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 3));  // in a bare root
   const std::string path = state_folder + "/keeper.log";
   const posix::Fd log(::open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
   if (!in.valid() || !log.valid()) return posix::io_error("cannot start the keeper: " + path);

@@ -24,7 +24,7 @@ void initialize_back_end(int, char**) {}
 std::string started_as() {
   const auto* path = reinterpret_cast<const char*>(::getauxval(AT_EXECFN));
   std::error_code ignored;
-  return std::filesystem::absolute(path != nullptr ? path : own_program(), ignored);
+  return std::filesystem::absolute(path != nullptr ? path : "/proc/self/exe", ignored);
 }
 
 std::string installed_program() {
@@ -36,7 +36,10 @@ std::string installed_program() {
   return program;
 }
 
-std::string own_program() { return "/proc/self/exe"; }
+std::string own_program() {
+  static const bool has_proc = ::access("/proc/self/exe", F_OK) == 0;
+  return has_proc ? "/proc/self/exe" : started_as();
+}
 std::string own_program_for_others() { return proc_path(::getpid(), "exe"); }
 
 std::vector<std::string> own_arguments() {
