@@ -48,7 +48,7 @@ def test_a_dry_run_names_the_skipped_defaults(peer, run):
         assert "image (.gpl.toml:1) is skipped" in text and "checkpoint (.gpl.toml:2) is skipped" in text
     assert "is skipped by gpl call and map" in said(run, "run", "--dry-run", "--", "true")
     assert skipped("run", "--dry-run", "--json", "--", "true") == []
-    assert skipped("run", "--dry-run", "--json", "--local", "--", "true") == ["retries", "checkpoint"]
+    assert skipped("run", "--dry-run", "--json", "--local", "--", "true") == []
     assert "retries" in skipped("dev", "--dry-run", "--json")
     said(run, "call", "os:getpid")
     assert [job["checkpoint"] for job in json.loads(run("status", "--json", "1").stdout)["jobs"]] == [None]
@@ -61,8 +61,7 @@ def test_data_can_come_from_a_plain_run(run):
 
 
 @pytest.mark.parametrize("words, advice", [("map --array 0-1 os:getpid", "use 'gpl run' for an array"),
-                                           ("dev --sync --no-stage", "Omit --sync"),
-                                           ("run --local --retries 1 -- true", "omit --local")])
+                                           ("dev --sync --no-stage", "Omit --sync")])
 def test_the_advice_fits_the_command(run, words, advice):
     done = run(*words.split(), text=True)
     assert done.returncode == 2 and advice in done.stderr

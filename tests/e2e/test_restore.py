@@ -73,8 +73,8 @@ def test_the_other_machines_keep_their_results_when_a_cluster_is_restored(gpl):
         assert (lab1.work / "earlier").read_text() == "weights\n"
         assert int(train("new")) > 1_000_000
         # The restored queue does not know these jobs.
-        eventually(lambda: lab2("get", "L2").returncode == 0, what="that the files reach the private queue")
-        ok(lab2, "get", "L1")
+        eventually(lambda: lab2("get", "L3").returncode == 0, what="that the files reach the private queue")
+        ok(lab2, "get", "L2")
         assert (lab2.work / "later").read_text() == (lab2.work / "copied").read_text() == "weights\n"
         assert "discarded-job-2" in ok(lab2, "history")
 

@@ -166,7 +166,9 @@ Status write_kept_job(const std::string& directory, JobId id, const attempt::Sal
   record.submitted_at = job.submitted_at == Instant{} ? job.ended_at : job.submitted_at;
   record.started_at = job.started_at;
   record.at = job.ended_at;
-  record.ended = {{TaskRange{}, job.outcome}};
+  // A call that has returned its value is not lost, although its end may have reached no log.
+  const bool has_returned = has_value && std::holds_alternative<Lost>(job.outcome);
+  record.ended = {{TaskRange{}, has_returned ? Outcome{Exited{0}} : job.outcome}};
   record.assignment_count = 1;
   record.stored = {{TaskRange{}, kept_attempt.attempt, {has_value, !results.value().is_empty()}}};
   if (Status added = add_kept_checkpoint(directory, job.checkpoint, record); !added.ok())
