@@ -907,8 +907,7 @@ background tasks)
 
 *40 handing over* (items, lost..., kept...)
 	Other peers still have to copy _items_ from the leaving peer. _Lost_ names
-	what they could not copy. Each of _kept_ is (id, label, has value), for a job that moves to
-	the private queue.
+	what they could not copy. _Kept_ lists the jobs that move to the private queue.
 
 *41 task report* (rows..., listing?)
 	A client gets one row for each task. A peer gets one for each file that the
@@ -1533,8 +1532,7 @@ keeps+, older was+, older?+)
 	JOBS in *gpl-peers*(1). Has no effect if the assignment has ended or is stopping.
 
 *40 import* (request, submitter, id, job, submitted at, started at?, at, ended..., assignment count, stored..., checkpoints..., setups..., packages)
-	Adds a job that has ended elsewhere, and whose results the submitter's peer holds. Each of
-	_ended_ is (tasks, outcome), and each of _stored_ is (tasks, assignment, results, setup).
+	Adds a job that has ended elsewhere, and whose results the submitter's peer holds.
 	Assignments count from 1, and get new numbers. Further commands with the same _request_ add
 	rows, until all tasks have ended. Refused if _id_ is taken.
 
@@ -1859,6 +1857,15 @@ omits project files+, needs...+, caller?+, variables tree+, offers stdin+)
 	_Python path_ has a colon-separated entry for each one of PYTHONPATH in _env_: the path of
 	its copy in the job's directory, or nothing. A copy that starts with ./ is searched before
 	the original, and any other after it.
+
+*ended* (tasks, outcome)
+	Part of an import.
+
+*stored* (tasks, assignment, results, setup)
+	Part of an import.
+
+*kept* (id, label, has value)
+	A job that a leaving peer has moved to the private queue, where it has this _id_.
 
 *caller state* (variables, withheld..., unsent programs, accelerate config)
 	_Variables_ has each NAME=VALUE after its length and a colon. _Withheld_ are the names of

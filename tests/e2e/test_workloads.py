@@ -60,11 +60,11 @@ def test_an_ffmpeg_batch_with_a_bad_clip_fails_and_brings_the_good_ones(clips):
 
 
 def test_one_job_per_clip_in_a_while_read_loop(clips):
-    # ffmpeg without -nostdin eats the list of such a loop, unless the job's stdin is empty.
+    # ffmpeg without -nostdin eats the list of such a loop, in a job as at home.
     done = clips.bash("find in -name '*.avi' | sort | while IFS= read -r f; do "
                       "gpl run --out 'out/*' -- sh -c 'mkdir -p out; ffmpeg -v error -y -i \"$1\" "
                       "-c:v libx264 -preset ultrafast \"out/$(basename \"$1\" .avi).mp4\"' sh "
-                      "\"$f\""
+                      "\"$f\" </dev/null"
                       " || echo failed; done")
     assert done.stdout == b""
     assert tree(clips.work / "out") == ["clip 1.mp4", "clip 2.mp4", "third.mp4"]
@@ -139,7 +139,7 @@ def test_an_sbatch_array_under_bash(run):
 
 def test_an_sbatch_array_without_its_variables_fails_as_bash_says(run):
     bring(run, "array.sbatch")
-    done = run("run", "--", "bash", "array.sbatch", env={"SLURM_ARRAY_TASK_ID": "1"})
+    done = run("run", "--", "bash", "array.sbatch")
     assert done.returncode == 1 and b"unbound variable" in done.stderr
 
 
