@@ -309,3 +309,7 @@ def test_a_detaching_worker_reports_a_long_search_and_stops_on_ctrl_c(run):
     message = worker.communicate(timeout=30)[1]
     assert b"cannot connect to 127.0.0.1:1" in message and b"interrupted before a cluster was found" in message
     assert worker.returncode == 1  # the fixture fails if the background process is left
+
+
+def test_a_wrong_path_of_stage_is_a_usage_error(run):
+    assert [run("run", "--stage", path, "--", "true").returncode for path in ("missing", "..")] == [2, 2]
