@@ -26,7 +26,8 @@ Status use_log(const std::string& path) {
   const posix::Fd null(::open("/dev/null", O_RDONLY | O_CLOEXEC));
   const posix::Fd log(::open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
   if (!log.valid()) return posix::io_error("cannot open log file " + path);
-  if (::dup2(null.valid() ? null.get() : log.get(), 0) < 0 || ::dup2(log.get(), 1) < 0 || ::dup2(log.get(), 2) < 0)
+  if (::dup2(null.valid() ? null.get() : log.get(), 0) < 0 || ::dup2(log.get(), 1) < 0 ||
+      ::dup2(log.get(), 2) < 0)
     return posix::io_error("cannot redirect output to " + path);
   return success();
 }

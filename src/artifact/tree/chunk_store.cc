@@ -16,6 +16,7 @@
 #include "artifact/tree/file_object.h"
 #include "artifact/tree/positional_io.h"
 #include "gpl/artifact/chunk.h"
+#include "gpl/artifact/hard_links.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
@@ -646,6 +647,15 @@ bool ChunkLookup::has(const Digest& id) {
 
 bool has_tree(const StoreFolders& folders, const Digest& id) {
   return has_object(folders, tree_name(id));
+}
+
+Status ChunkStore::link_chunks_of(const ChunkStore& source, const Manifest& tree) const {
+  SyncBatch batch;
+  Status linked = success();
+  if (const Result<StoreLock> lock = StoreLock::shared(*folders_); lock.ok())
+    linked = link_objects(*source.folders_, tree, *folders_, batch);
+  folders_->index->forget();
+  return linked.ok() ? batch.sync() : linked;
 }
 
 }  // namespace gpl::artifact

@@ -52,8 +52,8 @@ Status link_or_copy(int from_directory, const std::string& from, int to_director
   return copy_single_file(parent.get(), name, to_directory, to);
 }
 
-static Status link_objects(const StoreFolders& source, const Manifest& tree,
-                           const StoreFolders& store, SyncBatch& linked_files) {
+Status link_objects(const StoreFolders& source, const Manifest& tree, const StoreFolders& store,
+                    SyncBatch& linked_files) {
   std::set<std::string> objects;
   for (const TreeEntry& entry : tree.entries)
     for (const Digest& chunk : entry.chunks) {
@@ -80,15 +80,6 @@ Status link_chunks(const StoreFolders& source, const Manifest& tree, const std::
   const auto store = StoreFolders::open(path);
   SyncBatch unused;
   return store.ok() ? link_objects(source, tree, *store.value(), unused) : store.error();
-}
-
-Status ChunkStore::link_chunks_of(const ChunkStore& source, const Manifest& tree) const {
-  SyncBatch batch;
-  Status linked = success();
-  if (const Result<StoreLock> lock = StoreLock::shared(*folders_); lock.ok())
-    linked = link_objects(*source.folders_, tree, *folders_, batch);
-  folders_->index->forget();
-  return linked.ok() ? batch.sync() : linked;
 }
 
 }  // namespace gpl::artifact

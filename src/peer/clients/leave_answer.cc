@@ -13,7 +13,7 @@
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "peer/clients/answers.h"
-#include "peer/imports/kept_jobs.h"
+#include "peer/results/kept_jobs.h"
 #include "peer/results/last_copies.h"
 #include "peer/results/salvage.h"
 #include "peer/results/void_log.h"

@@ -18,7 +18,7 @@
 #include "gpl/raft/entry.h"
 #include "gpl/wire/codec.h"
 #include "peer/cluster/log/discarded_log.h"
-#include "peer/imports/kept_jobs.h"
+#include "peer/results/kept_jobs.h"
 #include "peer/storage/staged_files.h"
 #include "peer/storage/stored_record.h"
 

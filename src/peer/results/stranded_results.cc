@@ -7,7 +7,7 @@
 
 #include "gpl/core/irreplaceable.h"
 #include "peer/base/job_news.h"
-#include "peer/imports/kept_jobs.h"
+#include "peer/results/kept_jobs.h"
 #include "peer/results/void_log.h"
 
 namespace gpl::peer {

@@ -1,4 +1,4 @@
-#include "peer/imports/kept_jobs.h"
+#include "peer/results/kept_jobs.h"
 
 #include <fcntl.h>
 
