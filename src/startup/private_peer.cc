@@ -90,6 +90,8 @@ void forget_shell(const config::Configuration& configuration) {
     if (each.name != "LD_LIBRARY_PATH" && each.name != "PATH" && each.name != "HOME" &&
         !each.name.starts_with("XDG_"))
       ::unsetenv(each.name.c_str());
+  for (const EnvironmentVariable& each : config::toolchain_variables())
+    ::unsetenv(each.name.c_str());
   for (const char* name :
        {"LANG", "VIRTUAL_ENV", "CONDA_PREFIX", "CUDA_VISIBLE_DEVICES", "GPL_PEERS"})
     ::unsetenv(name);
@@ -250,12 +252,7 @@ Result<int> start_child_peer(const config::Folders& folders, const std::string& 
   if (!service.ok()) return service.error();
   peer::PeerOptions& options = service.value().options;
   options.private_queue = {longest_duration, folders.state, false};
-  if (offers_all)
-    options.lending = {.devices = {},
-                       .cpus = {},
-                       .memory_bytes = {},
-                       .hours = {},
-                       .labels = options.lending.labels};
+  if (offers_all) options.lending.labels = std::exchange(options.lending, {}).labels;
   service.value().lifeline = ::fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 3);
   return detach(service.value().log_path, [&](Announcement& announcement) {
     posix::set_process_title("gpl-queue-child");

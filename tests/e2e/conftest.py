@@ -275,11 +275,12 @@ def _left():
     return found
 
 
-def _wait_until_none_is_alive(seconds):
+def _wait_until_none_is_alive(seconds, stop=lambda: None):
     """Those that are still alive then, and are killed."""
     deadline = time.monotonic() + seconds
     left = _left()
     while left and time.monotonic() < deadline:
+        stop()
         time.sleep(0.02)
         left = _left()
     # Some start themselves again and again, and must not reach the next test.
@@ -300,8 +301,7 @@ def run(gpl):
     place = Place(gpl, base)
     yield place
     try:
-        place.stop_private_queue()
-        survivors = _wait_until_none_is_alive(5.0)
+        survivors = _wait_until_none_is_alive(5.0, place.stop_private_queue)
         _reap()
         assert not survivors, f"processes are left: {survivors}"
         temporary = [str(path) for path in place.tmp.rglob("*")]

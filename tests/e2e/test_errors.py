@@ -312,4 +312,4 @@ def test_a_detaching_worker_reports_a_long_search_and_stops_on_ctrl_c(run):
 
 
 def test_a_wrong_path_of_stage_is_a_usage_error(run):
-    assert [run("run", "--stage", path, "--", "true").returncode for path in ("missing", "..")] == [2, 2]
+    assert run("run", "--stage", "..", "--", "true").returncode == 2

@@ -76,7 +76,7 @@ def test_a_reader_runs_where_its_input_is_and_shares_its_file(lab):
 
 
 def test_delivered_results_do_not_count_against_the_staging_limit(node):
-    ok(node, "run", "--local", "--out", "big", "--", *shell("yes | head -c 1100M > big"))
+    ok(node, "run", "--local", "--out", "big", *shell("yes | head -c 1100M > big"))
     assert "big" in ok(node, "run", "--local", "--dry-run", "--", "true")
     os.utime(node.place.work / "big")
     assert "limit" in refused(node, "run", "--local", "--dry-run", "--", "true", code=125)
