@@ -78,7 +78,8 @@ def test_a_windows_script_outside_the_directory_runs(run, flags):
     assert (run.work / "sub/out").read_text() == "hi\n"
 
 
-@pytest.mark.parametrize("directive, wanted", [("-J x", "1--3"), ("--export=A", "1--"), ("--export=ALL,B=2", "1-2-3"), ("--export=NONE", "--")])
+@pytest.mark.parametrize("directive, wanted", [("-J x", "1--3"), ("--export=A", "1--"), ("--export=ALL,B=2", "1-2-3"),
+                                               ("--export=NONE", "--")])
 def test_export_selects_the_variables(run, directive, wanted):
     script(run, [directive], 'echo "$A-$B-$(printenv C)"')
     assert lines(succeed(run, "run", "job.sbatch", env={"A": "1", "C": "3"}).stdout) == [wanted]

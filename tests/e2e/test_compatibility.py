@@ -146,7 +146,8 @@ def test_python_takes_a_memory_size_without_a_unit(run):
     done = run.command(sys.executable, "-B", "-c", program, env={"PYTHONPATH": path})
     assert (done.returncode, done.stdout) == (0, b"1 2\n")
     # The interpreter exceeds that size, which the queue may also report.
-    assert {line for line in done.stderr.decode().splitlines(keepends=True) if "(peak " not in line} == {warning("--memory")}
+    printed = done.stderr.decode().splitlines(keepends=True)
+    assert {line for line in printed if "(peak " not in line} == {warning("--memory")}
 
 
 @pytest.mark.parametrize("source", ["--memory", "gpl.toml: memory"])

@@ -33,7 +33,8 @@ def test_a_cluster_job_warns(run, peer):
 def test_options_that_the_user_did_not_give_cause_no_warning(run):
     write_files(run.work, {".gpl.toml": "out = ['x']\nno_build_check = true",
                            "main.py": "import gpulayer\nif __name__ == '__main__':\n"
-                                      "    gpulayer.function(int).options(no_stage=True, no_build_check=True).remote()"})
+                                      "    gpulayer.function(int).options(no_stage=True, "
+                                      "no_build_check=True).remote()"})
     assert ignored(run, "run --no-stage -- true") == []
     run.env["PYTHONPATH"] = succeeds(run, "python", "--path").stdout.strip()
     done = run.command("/usr/bin/python3", "-B", "main.py")

@@ -18,7 +18,7 @@ IN_ALLOCATION = {"SLURM_JOB_ID": "7"}
 
 @pytest.fixture
 def old_runs(run):
-    """gpl 0.4.0 made these: a run with files, a killed run, and a spawned value and a checkpoint that gpl leave kept."""
+    """From gpl 0.4.0: a run with files, a killed run, and a spawned value and a checkpoint that gpl leave kept."""
     succeed(run, "history")
     state = state_directory(run)
     with tarfile.open(RELEASES.parent / "local-runs-0.4.0.tar.xz") as archive:
@@ -110,7 +110,8 @@ def test_the_jobs_of_child_peers_are_imported_whole(run):
     command = "cat input; seq 9999 >&2; echo $COLOUR > model; mkdir ck; echo saved > ck/state; exit 3"
     assert run("run", "--name", "train", "--checkpoint", "ck", "--env", "COLOUR=green", "--", "sh", "-c", command,
                env=IN_ALLOCATION).returncode == 3
-    run("run", "--array", "0-2", "--out", "out*", "--", "sh", "-c", "echo $GPL_TASK_ID | tee out$GPL_TASK_ID; [ $GPL_TASK_ID != 1 ]",
+    run("run", "--array", "0-2", "--out", "out*", "--", "sh", "-c",
+        "echo $GPL_TASK_ID | tee out$GPL_TASK_ID; [ $GPL_TASK_ID != 1 ]",
         env=IN_ALLOCATION)
     for restarts in (False, True):
         assert [job["name"] for job in jobs(run).values()][1] == "train"

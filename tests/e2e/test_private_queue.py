@@ -79,7 +79,8 @@ def test_a_plain_run_inherits_from_its_own_shell_and_not_from_the_first(run):
     (run.work / "large").write_bytes(os.urandom(9 << 20))  # Any other job would get an overlay.
     show = "sh -c 'ulimit -n; ulimit -t; nice; id -G; readlink /proc/self/ns/user'"
     groups = "" if missing("other_users") else "setpriv --groups 4242"
-    done = run.bash(f"ulimit -n 333 -t 999; {groups} nice -n 7 {show}; echo; {groups} nice -n 7 gpl run -- {show}", text=True)
+    done = run.bash(f"ulimit -n 333 -t 999; {groups} nice -n 7 {show}; echo; {groups} nice -n 7 gpl run -- {show}",
+                    text=True)
     direct, job = done.stdout.split("\n\n")
     assert job.strip() == direct and direct.startswith("333\n999\n"), done.stderr
     assert not list(run.state.glob("gpl/*/scratch/*")), "the queue itself has run it"
@@ -149,7 +150,8 @@ def test_a_child_peer_ends_its_tasks_when_its_client_is_killed(run):
 @pytest.mark.skipif(IS_PORTABLE, reason="it knows no namespaces")
 def test_a_run_in_a_container_sees_the_containers_files(run):
     ok(run, "run", "--", "true")
-    inside = f"mount -t tmpfs none {run.tmp}; echo inside > {run.tmp}/f; gpl run -- sh -c 'cat {run.tmp}/f; touch $TMPDIR/x'"
+    inside = f"mount -t tmpfs none {run.tmp}; echo inside > {run.tmp}/f; "
+    inside += f"gpl run -- sh -c 'cat {run.tmp}/f; touch $TMPDIR/x'"
     assert run.command("unshare", "--mount", "sh", "-ec", inside).returncode == 0
     assert ok(run, "logs", "last") == "inside"
 
