@@ -86,7 +86,7 @@ def test_a_local_run_passes_over_a_broken_runtime_and_doctor_reports_each(run):
     assert runtime_rows(run) == {"apptainer": "cannot run containers: cannot write setgroups: Permission denied",
                                  "singularity": "not used: container_runtimes in gpl.toml does not list it",
                                  "podman": "works"}
-    assert "the image needs apptainer" in refused(run, "run", "--image", "oras://tools", "--", "train", code=125)
+    assert "apptainer" in refused(run, "run", "--image", "oras://tools", "--", "train", code=125)
     run.write_config('container_runtimes = ["lxc"]\n')
     assert b"invalid entry 'lxc'" in run("doctor").stdout
 

@@ -22,9 +22,9 @@ def run_with_ballast(node, count):
     return jobs[0]
 
 
-def is_whole_for(node, job, files=("--as-it-was",)):
+def is_whole_for(node, job):
     assert node.job(job)["command"][-1] == "y" * 2000
-    again = node("rerun", *files, str(job))
+    again = node("rerun", "--as-it-was", str(job))
     assert again.returncode == 0, again.stderr
     assert node("attach", again.stdout.decode().strip()).stdout == b"0 50000 2000\n"
 
@@ -47,7 +47,9 @@ def test_a_peer_that_joins_later_has_the_history_when_the_founder_is_gone(gpl, r
         cluster.settle()
         assert list(second.state().glob("peer/log/snapshot-*"))
         assert founder("leave").returncode == 0
-        is_whole_for(second, job, files=())  # Its source and variables have left with the founder.
+        assert second.job(job)["command"][-2:] == [BALLAST, "y" * 2000]
+        # Like a source, the variables of an ended job leave with the machine that stores them.
+        assert b"variables are no longer stored" in second("rerun", str(job)).stderr
 
 
 def test_jobs_that_ended_without_an_attempt_are_told_in_detail(peer):
