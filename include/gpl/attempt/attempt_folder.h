@@ -123,8 +123,6 @@ class AttemptFolder {
   /// `write_order`.
   std::string next_trace(const AttemptTrace& trace) const;
   int order_descriptor() const { return order_.get(); }
-  /// Call it before the directory is removed: NFS keeps an open file under a hidden name.
-  void close_order() { order_.reset(); }
   /// Code::not_found, or Code::invalid for one that was not written to its end.
   Result<AttemptOrder> read_order() const;
   /// That of the order, or else the link `layout` of an earlier release.

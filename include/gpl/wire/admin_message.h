@@ -7,6 +7,7 @@
 
 #include "gpl/core/access_rule.h"
 #include "gpl/core/added.h"
+#include "gpl/core/id.h"
 #include "gpl/core/time.h"
 
 /// Administering peers and the cluster.

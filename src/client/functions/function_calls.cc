@@ -296,7 +296,7 @@ void FunctionCalls::take_answers(std::string& bytes) {
     const Answer kind = words[1] == "0" ? Answer::value : Answer::raised;
     // The indentation keeps this line of the traceback out of the exception's message.
     std::string noted = kind == Answer::raised ? format_withheld(request_.job.spec) : "";
-    if (!noted.empty()) data = noted = " The job did not get " + noted + "\n" + std::string(data);
+    if (!noted.empty()) data = noted.insert(0, " The job did not get ").append("\n").append(data);
     // The files and the last checkpoint come before the last answer. Another attempt may do better
     // than an exception, such as that of a call that saves and exits when it is preempted.
     const JobDescription& job = request_.job;

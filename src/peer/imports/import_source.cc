@@ -284,7 +284,8 @@ std::vector<command::Import> split_for_log(command::Import record) {
       command::Import one = empty;
       (one.*member).push_back(row);
       const std::size_t size = size_of(one);
-      if ((bytes += size) > max_bytes) {
+      bytes += size;
+      if (bytes > max_bytes) {
         parts.push_back(empty);
         bytes = size;
       }

@@ -97,7 +97,8 @@ Status move_files(const ImportSource& source, const std::string& copies) {
   artifact::SyncBatch files;
   for (const SourceAttempt* found : attempts) {
     const std::string name = AttemptFolder::name_of(found->results.attempt) + "/files";
-    if (std::rename((found->directory + "/files").c_str(), (copies + "/" + name).c_str()) != 0 &&
+    if (std::rename((found->directory + "/files").c_str(), joined({copies, name}, "/").c_str()) !=
+            0 &&
         errno != ENOENT)
       return posix::io_error("cannot move the files in " + found->directory);
     for (const wire::ResultFile& file : found->results.files)

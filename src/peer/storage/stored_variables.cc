@@ -94,6 +94,7 @@ void StoredVariables::find(const JobRecord& job, bool asks_peers, Found found) {
     if (peers.empty()) return done(gone);
     deps_.far.ask_in_turn<wire::SecretsAre>(
         peers, wire::AskSecrets{request, false, true},
+        // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the functions own what they hold
         ticket_.guard([done, gone](PeerId, const Result<wire::SecretsAre>& response) {
           if (!response.ok()) return done(response.error());
           response.value().secrets.size() == 1 ? done(response.value().secrets.front().value)
