@@ -97,7 +97,6 @@ Status apply_scheduling(const BatchOptions& from, JobDescription& job) {
       listed > 0 && listed < least_peers(job.shape))
     return Error{Code::invalid,
                  "--nodelist must name at least as many machines as --nodes requests"};
-  // This is not passed as --on-loss, which a run without a queue would refuse.
   if (from.asks_for_requeue && job.on_loss == OnLoss::wait && !from.options.has("on-loss") &&
       !job.spec.pass_stdin)
     job.on_loss = OnLoss::restart;
