@@ -119,7 +119,7 @@ def test_removal_deletes_everything_but_only_after_jobs_and_downloads(lab):
     assert "whose results may be the only copy" in report and "gpl remains on lab1," in report
     assert files_of_gpl(lab2) == []
     assert ok(laptop, "run", "--", "hostname") == "laptop"
-    ok(lab1, "get", "L3")
+    ok(lab1, "get", "--local", "last")
     assert (lab1.work / "model").read_text() == "weights\n"
     init(laptop, "--remove", "--force", "ssh://lab1")
     assert files_of_gpl(lab1) == []
