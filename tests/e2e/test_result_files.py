@@ -4,6 +4,8 @@ import signal
 
 import pytest
 from cluster import Cluster
+from conftest import eventually
+from processes import alive
 
 PYTHON = "/usr/bin/python3"
 
@@ -149,6 +151,8 @@ def test_files_that_are_nested_too_deeply_are_reported(run):
     assert done.returncode == 125
     assert b"cannot save output directory 'd/d/d/" in done.stderr and len(done.stderr) < 400
     assert (run.work / "shallow").exists()
+    run.stop_private_queue()
+    eventually(lambda: not alive(), 120, "that the queue has removed the deep directory and exited")
 
 
 def test_jobs_functions_execs_and_reruns_have_the_submitters_umask(peer):
