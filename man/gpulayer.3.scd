@@ -398,7 +398,7 @@ caller's value instead. "Since then" starts at the script's last main guard, or 
 import of a module. This covers modules that are not installed, and the attributes of their classes.
 
 A call refers to the globals that are named in its function, and in the functions and classes that
-it or its arguments use. A name that is computed, as for eval, does not count. An actor gets the
+it or its arguments use. A name that is computed, as for eval or vars, does not count. An actor gets the
 values of the moment of its creation. A call's own changes never return to the caller.
 
 A change is an assignment, or a change in place of plain data: a list, dict, set or deque, a numpy
@@ -409,9 +409,12 @@ module, a DataFrame or a random generator. Pass these as arguments.
 A changed global is sent with each later job. If it cannot be serialized, or the changed globals
 exceed 64 MiB, the call raises *SerializationError*.
 
-Values of up to 1 MiB are compared at each call. A larger one is compared at its first call, and
-then for at most 5% of the time. A change in place that keeps its length can therefore be missed by
-calls in quick succession; assign a new value instead. Only the first 1 GiB or 100,000 objects count.
+The unchanged globals of a call are compared at each call, and once for a whole *map*. Prefer *map*
+if they are large. The comparison of a value stops after 1 GiB. It misses a change of a GPU tensor
+through _data_, and of a function's attributes.
+
+If a module is imported after a change, the plain globals that its top-level statements compute from
+the changed name count as changed too. Its default arguments and class attributes do not.
 
 Import gpulayer before the main guard, and before you change a module. Otherwise,
 earlier changes are found only from the source: those of literals, assignments

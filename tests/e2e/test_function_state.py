@@ -63,6 +63,47 @@ def test_arrays_names_of_the_main_block_and_nested_calls(caller):  # noqa: F811
         assert total.remote() == outer.remote() == 3""")
 
 
+def test_changes_reach_modules_in_any_order_of_imports(here):
+    (here.work / "pack").mkdir()
+    for name, text in {"pack/__init__": "", "pack/inner": "import settings\ndef run(): return settings.SCALE",
+                       "late": "import settings\nfrom settings import SCALE as S\nTWICE = 2 * S\n"
+                               "PLACE = settings.DEVICE\ndef run(): return S, TWICE, PLACE",
+                       "base": "RATE = 1\ndef rate(): return RATE", "tuned": "import base\nbase.RATE = 7"}.items():
+        (here.work / f"{name}.py").write_text(text + "\n")
+    script(here, """
+        import settings, tuned, base
+        @gpulayer.function
+        def imports():
+            from pack import inner
+            return inner.run()
+        """, """
+        assert gpulayer.function(base.rate).remote() == 7
+        settings.SCALE = 3
+        assert imports.remote() == 3
+        import late
+        assert gpulayer.function(late.run).remote() == (3, 6, "worker")""")
+
+
+def test_nested_classes_dispatched_functions_default_arrays_and_large_values(caller):  # noqa: F811
+    script(caller, """
+        import functools, numpy
+        class Config:
+            class Train: rate = 1
+        WEIGHTS, STEP, LARGE = numpy.zeros(2), 1, [0.0] * 300_000
+        @functools.singledispatch
+        def advance(value): raise TypeError
+        @advance.register(int)
+        def _(value): return value + STEP
+        del _
+        @gpulayer.function
+        def look(weights=WEIGHTS): return Config.Train.rate, advance(0), weights.sum(), LARGE[0]
+        """, """
+        assert look.remote() == (1, 1, 0, 0)
+        pending = look.submit()
+        Config.Train.rate, STEP, WEIGHTS[0], LARGE[0] = 2, 3, 4, 5.0
+        assert (look.submit().result(), pending.result()) == ((2, 3, 4, 5), (1, 1, 0, 0))""")
+
+
 def test_a_changed_global_that_cannot_be_sent_is_an_error_only_for_functions_that_refer_to_it(here):
     script(here, """
         import threading

@@ -66,6 +66,18 @@ def test_batch_inference_survives_a_replica_whose_cable_is_pulled(lab):
     assert said.count("loaded on") == 2
 
 
+def test_a_tensor_that_is_changed_through_its_data_is_sent(lab):
+    script(lab[0], """
+        import torch
+        WEIGHTS = torch.ones(2, requires_grad=True)
+        @gpulayer.function
+        def total(): return WEIGHTS.sum().item()
+        """, """
+        assert total.remote() == 2
+        WEIGHTS.data.mul_(2)
+        assert total.remote() == 4""", PYTHON)
+
+
 def test_python_3_12_finishes_its_calls_at_exit_although_the_actor_restarts(lab):
     assert "second call" in script(lab[0], """
         @gpulayer.actor(restarts=1)

@@ -4,12 +4,12 @@ from __future__ import annotations
 import ast
 import collections
 import contextlib
+import ctypes
 import functools
 import importlib.machinery
 import os
 import pickle
 import sys
-import time
 import types
 import weakref
 import zlib
@@ -19,9 +19,6 @@ from . import _source
 
 _PACKAGE = os.path.dirname(os.path.realpath(__file__))
 _MAX_COMPARED_BYTES = 1 << 30
-_MAX_COMPARED_OBJECTS = 100_000
-_LARGE_BYTES = 1 << 20
-_PAUSE_FACTOR = 20  # A large value is compared again after this multiple of the last comparison's duration.
 _CONSTANTS = {type(None), bool, int, float, complex, str, bytes, types.FunctionType, types.ModuleType}
 _DEFINITIONS = (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)
 _CONTAINERS = (dict, list, tuple, set, collections.deque)
@@ -36,6 +33,17 @@ def is_installed(path: str) -> bool:
 @functools.lru_cache(maxsize=None)
 def _is_project_file(path: str) -> bool:
     return not path.endswith(".so") and os.path.isfile(path) and not is_installed(os.path.realpath(path))
+
+
+def unimported_module(name: str) -> Any:
+    """The spec of a module of the project, found without running it or its packages."""
+    parent = name.rpartition(".")[0]
+    with contextlib.suppress(Exception):  # There is no such package or module.
+        path = parent and (sys.modules[parent].__path__ if parent in sys.modules else
+                           unimported_module(parent).submodule_search_locations[:])
+        spec: Any = importlib.machinery.PathFinder.find_spec(name, path or None)
+        return spec if not spec.origin or _is_project_file(spec.origin) else None
+    return None
 
 
 def in_project(module_name: object) -> bool:
@@ -70,20 +78,18 @@ class Digest(pickle.Pickler):
         self.clear_memo()
 
     def write(self, data: Any) -> None:
-        self.size += memoryview(data).nbytes
-        if self.size > _MAX_COMPARED_BYTES:
-            raise OverflowError
         self.checksum = zlib.crc32(data, self.checksum)
+        self.size += memoryview(data).nbytes
+        if self.size > _MAX_COMPARED_BYTES:  # Fast mode expands shared references.
+            raise OverflowError
 
     def reducer_override(self, thing: Any) -> Any:
         if thing is tuple:
             return NotImplemented
         kind: Any = type(thing)
-        if len(self.objects) + len(self.records) > _MAX_COMPARED_OBJECTS:
-            raise OverflowError
         if id(thing) in self.records:
             return tuple, (id(thing),)
-        if (kind.__module__, kind.__name__) == ("numpy", "ndarray") and 0 < thing.nbytes < _MAX_COMPARED_BYTES:
+        if (kind.__module__, kind.__name__) == ("numpy", "ndarray") and thing.nbytes:
             data = thing.tolist() if thing.dtype.hasobject else pickle.PickleBuffer(thing.ravel("K").view("u1"))
             return tuple, (thing.shape, thing.dtype.str, data)
         base: Any = next((each for each in _CONTAINERS if issubclass(kind, each)), None)
@@ -98,8 +104,13 @@ class Digest(pickle.Pickler):
             self.objects[id(thing)] = weakref.ref(thing)
         except TypeError:
             self.objects[id(thing)] = lambda: thing
-        with contextlib.suppress(RuntimeError):  # A tensor counts its own changes, except in inference mode.
-            if kind.__name__ in ("Tensor", "Parameter") and kind.__module__.startswith("torch"):
+        if kind.__name__ in ("Tensor", "Parameter") and kind.__module__.startswith("torch"):
+            # numpy() would make the storage unresizable.
+            with contextlib.suppress(RuntimeError, AttributeError):
+                if thing.device.type == "cpu" and (storage := thing.untyped_storage()).data_ptr():
+                    memory = (ctypes.c_char * storage.nbytes()).from_address(storage.data_ptr())
+                    return tuple, (id(thing), tuple(thing.shape), zlib.crc32(memory))
+            with contextlib.suppress(RuntimeError):  # It counts its own changes, except in inference mode.
                 return tuple, (id(thing), thing._version)
         return tuple, (id(thing),)
 
@@ -107,10 +118,10 @@ class Digest(pickle.Pickler):
 class Baseline:
     """The value that a global or a class attribute has on a worker too. It keeps no large object alive."""
     is_changed = False
-    is_from_script = False  # The script's top level has changed it in another module.
+    changed_by: frozenset[str] = frozenset()  # other modules, whose import gives it this value
 
     def __init__(self, value: object) -> None:
-        self.identity, self._compare_at = id(value), 0.0
+        self.identity = id(value)
         self.digest = None if type(value) in _CONSTANTS or issubclass(type(value), type) else Digest(value)
         self._constant = None if self.digest else value
         self._length = len(value) if type(value) in _CONTAINERS else 0  # type: ignore[arg-type]
@@ -120,11 +131,9 @@ class Baseline:
         then = self.digest
         if self.is_changed or id(value) != self.identity or (type(value) in _CONTAINERS and len(value) != self._length):
             self.is_changed = True
-        elif then and (started_at := time.monotonic()) >= self._compare_at:
+        elif then:
             self.is_changed = any(each() is None for each in then.objects.values()) or (
                 not (callable(value) and id(value) in then.objects) and Digest(value).checksum != then.checksum)
-            if then.size > _LARGE_BYTES:
-                self._compare_at = started_at + _PAUSE_FACTOR * (time.monotonic() - started_at)
         return self.is_changed
 
 
@@ -157,7 +166,7 @@ def _assigned_before(names: Mapping[str, Any]) -> set[str]:
     return changed
 
 
-def record(owner: Any, is_late: bool = False) -> None:
+def record(owner: Any, is_late: bool = False, importer: str = "__main__") -> None:
     """Record a module's globals or a class, with the classes that it defines."""
     names = attributes_of(owner)
     earlier = _owners.get(id(owner), (owner, None))[1]
@@ -171,12 +180,14 @@ def record(owner: Any, is_late: bool = False) -> None:
             table[name] = None  # Its first use replaces it.
         elif baseline and not baseline.differs_from(value):
             table[name] = baseline
+            baseline.changed_by = baseline.changed_by and baseline.changed_by | {importer}
         else:
             table[name] = baseline = Baseline(value)
-            baseline.is_from_script = earlier is not None
-        if (issubclass(type(value), type) and value.__qualname__ == name and
-                vars(value).get("__module__") == names.get("__name__")):
-            record(value)
+            baseline.changed_by = frozenset(() if earlier is None else [importer])
+        prefix, module = ("", "__name__") if owner is names else (owner.__qualname__ + ".", "__module__")
+        if (issubclass(type(value), type) and value.__qualname__ == f"{prefix}{name}" and
+                vars(value).get("__module__") == names.get(module)):
+            record(value, importer=importer)
     for name in _assigned_before(names) if is_late and owner is names else ():
         table.pop(name, None)
 
@@ -188,11 +199,29 @@ def baselines_of(owner: Any) -> Mapping[str, Baseline | None]:
     return _owners[id(owner)][1]
 
 
-_importing: list[_WatchedSpec] = []
+def _mark_derived(spec: Any) -> None:
+    """Plain data that a module's import has computed from a changed global counts as changed."""
+    names, words = vars(sys.modules[spec.name]), set(spec.loader.get_code(spec.name).co_names)
+    sources = [*(sys.modules.get(prefix + word) for word in words for prefix in ("", spec.parent + ".")), *names.values()]
+    owners = [_owners.get(id(vars(each) if type(each) is types.ModuleType else each)) for each in sources]
+    changed = {name for owner, table in filter(None, owners) for name in words & table.keys()
+               if (baseline := table[name]) and baseline.differs_from(attributes_of(owner).get(name))}
+    for statement in _source.statements_in(spec.origin) if changed else ():
+        nodes = [] if isinstance(statement, _DEFINITIONS) else list(ast.walk(statement))
+        changed |= {node.asname or "" for node in nodes if isinstance(node, ast.alias) and node.name in changed}
+        if any(getattr(node, "id", getattr(node, "attr", None)) in changed for node in nodes):
+            changed |= {node.id for node in nodes if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store)}
+    for name in changed:
+        if (baseline := baselines_of(names).get(name)) and not Digest(names[name]).objects:
+            baseline.is_changed = True
+
+
+_importing: dict[str, int] = {}  # with the length of `_imported` when each import began
+_imported: list[_WatchedSpec] = []  # during the outermost import
 
 
 def record_project(with_script: bool = True, is_late: bool = False) -> None:
-    pending = {spec.name for spec in _importing} | (set() if with_script else {"__main__", "__mp_main__"})
+    pending = _importing.keys() | (set() if with_script else {"__main__", "__mp_main__"})
     modules = {id(each): each for name, each in list(sys.modules.items()) if name not in pending and in_project(name)}
     for module in modules.values():
         record(vars(module), is_late)
@@ -204,14 +233,17 @@ class _WatchedSpec(importlib.machinery.ModuleSpec):
     def __setattr__(self, name: str, value: object) -> None:
         vars(self)[name] = value
         if name == "_initializing" and value:
-            _importing.append(self)
-        # A module's import may still change those that it has imported.
-        elif name == "_initializing" and not any(vars(each)["_initializing"] for each in _importing):
-            while _importing:
-                spec = _importing.pop()
-                object.__setattr__(spec, "__class__", importlib.machinery.ModuleSpec)
+            _importing[self.name] = len(_imported)
+        elif name == "_initializing":
+            _imported.append(self)
+            # Its import may have changed the modules that it has imported.
+            for spec in _imported[_importing.pop(self.name, -1):]:
                 if in_project(spec.name):
-                    record(vars(sys.modules[spec.name]))
+                    record(vars(sys.modules[spec.name]), importer=self.name)
+            while _imported and not _importing:
+                object.__setattr__(spec := _imported.pop(0), "__class__", importlib.machinery.ModuleSpec)
+                with contextlib.suppress(Exception):  # The import has failed, or its loader provides no code.
+                    _mark_derived(spec)
 
 
 def _watch(spec: Any) -> bool:
@@ -290,7 +322,7 @@ def _start() -> Callable[[], None]:
             if name in ("__main__", "__mp_main__"):
                 stop = stop or _watch_guard(frame)
             elif getattr(spec, "_initializing", False) and _watch(spec):
-                _importing.append(spec)  # type: ignore[arg-type]
+                _importing[getattr(spec, "name")] = 0
         frame = frame.f_back
     record_project(with_script=False, is_late=not stop)
     return stop or (lambda: None)

@@ -6,6 +6,7 @@ import contextlib
 import functools
 import importlib
 import io
+import itertools
 import struct
 import sys
 import types
@@ -32,7 +33,7 @@ class _References:
 
     def __init__(self, roots: Iterable[Any]) -> None:
         self.scopes: dict[int, _Scope] = {}
-        self.uses_script = False
+        self.modules: set[str] = set()  # that the worker imports for them
         self._seen: dict[int, Any] = {}
         self._pending = list(roots)
         self._attributes: set[str] = set()  # that any of the code names
@@ -49,8 +50,8 @@ class _References:
 
     def _add(self, owner: Any, names: Iterable[str]) -> None:
         values = _baselines.attributes_of(owner)
-        if values.get("__name__", values.get("__module__")) in ("__main__", "__mp_main__"):
-            self.uses_script = True
+        module = str(values.get("__name__", values.get("__module__"))).replace("__mp_main__", "__main__")
+        self.modules.update(itertools.accumulate(module.split("."), "{}.{}".format))
         scope = self.scopes.setdefault(id(owner), _Scope(owner, set(), _baselines.baselines_of(owner)))
         for name in {each for each in names if not (each.startswith("__") and each.endswith("__"))} - scope.names:
             scope.names.add(name)
@@ -69,15 +70,26 @@ class _References:
     def _visit_code(self, code: types.CodeType, package: str = "") -> None:
         for each in _source.codes_in(code):
             self._attributes.update(each.co_names, (word for word in each.co_consts if isinstance(word, str)))
+        members = ["", *_source.globals_of(code, ("IMPORT_FROM",))]
         for name in _source.globals_of(code, ("IMPORT_NAME",)):
             for module in (name, name.partition(".")[0], f"{package}.{name}", f"{package.rpartition('.')[0]}.{name}"):
-                self._pending.append(sys.modules.get(module.rstrip(".")))
+                for member in members:
+                    self._visit_import(f"{module.rstrip('.')}.{member}".rstrip("."))
+
+    def _visit_import(self, name: str) -> None:
+        self._pending.append(sys.modules.get(name))
+        if name not in sys.modules and name not in self.modules and (spec := _baselines.unimported_module(name)):
+            self.modules.add(name)
+            with contextlib.suppress(Exception):  # It is a namespace package, or the worker's import will fail.
+                self._visit_code(spec.loader.get_code(name), spec.parent)
 
     def _visit_function(self, function: types.FunctionType) -> None:
         held = [*(function.__defaults__ or ()), *(function.__kwdefaults__ or {}).values()]
         for cell in function.__closure__ or ():
             with contextlib.suppress(ValueError):  # It is empty.
                 held.append(cell.cell_contents)
+        if isinstance(registry := vars(function).get("registry"), types.MappingProxyType):  # of singledispatch
+            held += registry.values()
         names = function.__globals__
         self._pending += [each for each in (*held, *vars(function).values()) if callable(each)]
         if _baselines.in_project(names.get("__name__")):
@@ -134,8 +146,8 @@ def _changes_for(roots: frozenset[Any]) -> list[_Change]:
         values = _baselines.attributes_of(owner)
         for name in values.keys() & names:
             value, baseline = values[name], baselines.get(name)
-            if name not in baselines or (baseline and (baseline.differs_from(value) or
-                                                       (baseline.is_from_script and not references.uses_script))):
+            if name not in baselines or (baseline and (baseline.differs_from(value) or (
+                    baseline.changed_by and not baseline.changed_by & references.modules))):
                 changes.append(_Change(owner["__name__"] if owner is values else owner, name, value,
                                        bool(baseline and baseline.identity == id(value))))
     return sorted(changes, key=lambda change: (str(change.owner), change.name))
@@ -224,9 +236,14 @@ def apply(data: bytes) -> None:
             owner = _pickling.main_module() if owner in ("__main__", "__mp_main__") else importlib.import_module(owner)
         own = vars(owner).get(name, _undo)
         # Other objects may refer to it too.
-        if is_in_place and type(own) is type(value) and own is not _undo and _can_fill(own):
+        is_in_place = is_in_place and type(own) is type(value) and own is not _undo
+        if is_in_place and _can_fill(own):
             _undo.append(functools.partial(_fill, own, *_contents(own)))
             _fill(own, *_contents(value))
+        elif (is_in_place and type(own).__name__ == "ndarray" and own.flags.writeable and
+              (own.shape, own.dtype) == (value.shape, value.dtype)):
+            _undo.append(functools.partial(own.__setitem__, ..., own.copy()))
+            own[...] = value
         else:
             _undo.append(functools.partial(delattr, owner, name) if own is _undo else
                          functools.partial(setattr, owner, name, own))
