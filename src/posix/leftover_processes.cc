@@ -83,6 +83,7 @@ bool LeftoverProcesses::should_wait() {
   }
   // The writer's parent still has to exit, and may first rename the file.
   if (std::exchange(held_result_, holds_result) && !holds_result) wrote_at_ = now;
+  has_slept_ |= std::ranges::none_of(std::views::values(current), &Process::is_runnable);
   // A process that keeps forking and exiting can slip through one inspection.
   if (!current.empty()) processes_ = std::move(current);
   if (window_start_.empty()) window_start_ = processes_;
@@ -101,14 +102,15 @@ void LeftoverProcesses::measure_work(Instant now) {
       total_ms -= static_cast<std::int64_t>(before.cpu_ms);
   for (const auto& [pid, process] : processes_) {
     const std::uint64_t before = window_start_.contains(pid) ? window_start_[pid].cpu_ms : 0;
-    if (process.cpu_ms <= before) continue;
-    total_ms += static_cast<std::int64_t>(process.cpu_ms - before);
+    if (process.cpu_ms <= before && !process.is_runnable) continue;
+    total_ms += static_cast<std::int64_t>(std::max(process.cpu_ms, before) - before);
     active.push_back(pid);
   }
   const std::int64_t elapsed_ms = (now - std::exchange(window_at_, now)).count_ms;
   if (100 * total_ms > elapsed_ms) computed_at_ = now;
   workers_.clear();
-  if (10 * total_ms > elapsed_ms)
+  // On an overloaded machine, a busy process gets less than a tenth of a core.
+  if (!std::exchange(has_slept_, false) || 10 * total_ms > elapsed_ms)
     workers_ = std::move(active);
   else if (now - computed_at_ < max_gpu_pause)
     std::ranges::copy_if(std::views::keys(processes_), std::back_inserter(workers_),
@@ -184,6 +186,7 @@ std::map<pid_t, LeftoverProcesses::Process> LeftoverProcesses::inspect_all() con
     Process process;
     process.name = status->name;
     process.parent = status->parent;
+    process.is_runnable = status->is_runnable;
     process.cpu_ms = status->cpu_ms + status->children_cpu_ms;
     if (all.size() < max_inspected_processes) {
       process.written = bytes_written_by(pid);

@@ -1,10 +1,11 @@
 """A job's results are exactly the files that it made: complete, usable after a download, and never dropped silently."""
 import os
 import signal
+import subprocess
 
 import pytest
 from cluster import Cluster
-from conftest import eventually
+from conftest import IS_PORTABLE, eventually
 from processes import alive
 
 PYTHON = "/usr/bin/python3"
@@ -62,6 +63,17 @@ def test_background_work_is_awaited_unless_the_command_fails_or_is_stopped(anywh
     assert (done.returncode, done.stdout) == (0, b"done\n") and b"Waiting for 'python3' (pid " in done.stderr
     assert anywhere("run", "--", "sh", "-c", "yes >/dev/null & exit 3").returncode == 3
     assert anywhere("run", "--time-limit", "1s", "--", "sh", "-c", "yes >/dev/null &").returncode == 125
+
+
+@pytest.mark.skipif(IS_PORTABLE, reason="it cannot see that a process waits for a CPU")
+def test_background_work_is_awaited_on_an_overloaded_cpu(run):
+    pinned = f"taskset -c {min(os.sched_getaffinity(0))}"
+    work = f"{pinned} nice -n 19 sh -c 'i=0; while [ $i -lt 20000 ]; do i=$((i + 1)); done; echo done'"
+    with subprocess.Popen([*pinned.split(), "yes"], stdout=subprocess.DEVNULL) as rival:
+        try:
+            assert run("run", "--", "sh", "-c", f"{work} &").stdout == b"done\n"
+        finally:
+            rival.kill()
 
 
 def test_a_batch_script_keeps_the_output_of_its_background_work(run):

@@ -35,7 +35,7 @@ class LeftoverProcesses {
 
   /// Inspects the processes. Returns false once it is time to kill them.
   bool should_wait();
-  /// Whether they use a GPU, or together over a tenth of a core.
+  /// Whether they use a GPU, or together over a tenth of a core, or keep waiting for one.
   bool is_working() const { return !workers_.empty(); }
   /// Once, when they are first seen to work, returns a message that names them. Otherwise "".
   std::string take_wait_notice();
@@ -54,6 +54,7 @@ class LeftoverProcesses {
     std::string stdout_path;
     std::uint64_t written = 0;  ///< changes when it writes
     std::uint64_t cpu_ms = 0;   ///< user and system, including its ended children
+    bool is_runnable = false;
     bool is_writer = false;     ///< it has a file open for writing, or is a filter on a pipe
     bool holds_result = false;  ///< one of its output files is not merely its stderr
   };
@@ -74,7 +75,8 @@ class LeftoverProcesses {
   std::vector<pid_t> workers_;             ///< in the last window
   Duration window_ = milliseconds(500);    ///< over which CPU time is averaged
   Instant window_at_;
-  Instant computed_at_;  ///< when they last used a hundredth of a core
+  Instant computed_at_;     ///< when they last used a hundredth of a core
+  bool has_slept_ = false;  ///< all at once, at an inspection in this window
   bool has_announced_ = false;
   Instant idle_since_;
   Instant active_at_;

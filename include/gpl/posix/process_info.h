@@ -23,6 +23,7 @@ struct ProcessStatus {
   std::string name;  ///< the first 15 bytes of its title or its program's name
   std::uint64_t cpu_ms = 0;
   std::uint64_t children_cpu_ms = 0;  ///< of the children that it has waited for
+  bool is_runnable = false;           ///< on Linux: it runs, or waits for a CPU
 };
 std::optional<ProcessStatus> process_status(pid_t pid);
 

@@ -47,9 +47,12 @@ std::optional<ProcessStatus> process_status(pid_t pid) {
     return number_in<std::uint64_t>(fields[number - 3]).value_or(0);
   };
   const auto ticks_per_second = static_cast<std::uint64_t>(::sysconf(_SC_CLK_TCK));
-  return ProcessStatus{pid, static_cast<pid_t>(field(4)), text.substr(open + 1, close - open - 1),
+  return ProcessStatus{pid,
+                       static_cast<pid_t>(field(4)),
+                       text.substr(open + 1, close - open - 1),
                        (field(14) + field(15)) * 1000 / ticks_per_second,
-                       (field(16) + field(17)) * 1000 / ticks_per_second};
+                       (field(16) + field(17)) * 1000 / ticks_per_second,
+                       fields[0] == "R"};
 }
 
 Status check_inspection_tools() { return success(); }
