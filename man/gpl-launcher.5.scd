@@ -67,7 +67,7 @@ launcher other than torchrun, name it with *--launcher*. The output and failures
 left to the launcher and the script. The same applies to a launcher that is run through
 env, time, nice, timeout, stdbuf, numactl or uv.
 
-Without *--launcher*, *gpl* samples the first node's processes of a plain or torchrun job. The
+*gpl* samples the first node's processes of a torchrun job, and of a plain job without *--launcher*. The
 job fails with exit code 125 if the nodes form separate worlds:
 
 - A launcher has started all its ranks on that node, or torchrun has --standalone.

@@ -454,12 +454,11 @@ std::string find_separate_world(pid_t pid) {
                                         "remove its options --nnodes and --standalone");
   if (is_elastic) return "";
   // It would wait for the other nodes at a rendezvous that they cannot reach.
-  if (const auto arguments = posix::process_arguments(pid).value_or({});
-      arguments.size() > 1 && base_name(arguments[1]) == "torchrun" &&
-      std::ranges::count(
-          arguments.begin(),
-          std::ranges::find_if(arguments, [](const auto& each) { return each.ends_with(".py"); }),
-          "--standalone") > 0)
+  std::vector<std::string> words = posix::process_arguments(pid).value_or({});
+  if (words.size() > 2 && words[1] == "-m") words.erase(words.begin() + 1);
+  const auto script = std::ranges::find_if(words, [](auto& each) { return each.ends_with(".py"); });
+  if (words.size() > 1 && std::ranges::contains(words.begin(), script, "--standalone") &&
+      has_word("torchrun torch.distributed.run torch.distributed.launch", base_name(words[1])))
     return format_separate_worlds("torchrun runs with --standalone", "remove that option");
   // Without GPUs, accelerate heeds WORLD_SIZE only with --cpu.
   if (posix::value_in(variables, "ACCELERATE_USE_CPU") == "False" &&

@@ -245,7 +245,10 @@ class Node {
       advise("the job did not run " + work_->adapted_launcher +
              " from gpl's PATH, so each node may have trained its own copy. Call it by its name "
              "alone, and do not activate an environment in the job");
-    if (!has_fitted_ || has_seen_lightning_) return;
+    if (has_seen_lightning_) return;
+    if (!has_fitted_ && work_->uses_lightning)  // It may have stopped early, or logged to a file.
+      advise("Lightning did not log a distributed start. Check the Trainer's num_nodes");
+    if (!has_fitted_) return;
     advise(format_separate_worlds("Lightning has trained without a distributed start",
                                   std::string("give the Trainer ") + lightning_num_nodes));
     status_ = W_EXITCODE(125, 0);

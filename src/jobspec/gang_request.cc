@@ -88,7 +88,7 @@ Status read_gang(const cli::ParsedOptions& options, JobDescription& job, std::st
                                 std::to_string(Gang::most_of_any) + ", or a range such as 2-4");
   gang.more_nodes = most - gang.nodes;
   gang.detects_newer_launchers = true;
-  gang.is_one_world = gang.launcher.empty();
+  gang.is_one_world = gang.launcher.empty() || gang.launcher == "torchrun";
   gang.ranks_per_node = count_in(options.last("ranks-per-node"));
   if (options.has("ranks-per-node") && gang.ranks_per_node == 0)
     return refused("ranks-per-node", in_quotes(options.last("ranks-per-node")) + no_count);

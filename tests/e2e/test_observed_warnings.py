@@ -44,6 +44,8 @@ def lab(gpl):
     ("", "TORCHELASTIC_RUN_ID=none sleep 1", None),
     ("--launcher plain", "TORCHELASTIC_RUN_ID=none WORLD_SIZE=1 sleep 1", None),
     ("", "python3 torchrun --standalone", "--standalone"),
+    ("", "python3 -m torchrun --standalone", "--standalone"),
+    ("--launcher torchrun", "python3 torchrun --standalone", "--standalone"),
     ("", "ACCELERATE_USE_CPU=False sleep 1", "--launcher accelerate"),
     ("", "PMI_SIZE=2 MPI_LOCALNRANKS=2 sleep 1", "--launcher mpich"),
     ("", "python3 load.py libmpi", "with mpirun"),
