@@ -66,9 +66,10 @@ Result<std::set<ContentId>> copy_trees(const ImportSource& source, const artifac
   const auto from = artifact::ChunkStore::open(source.path + "/store");
   if (!from.ok()) return from.error();
   for (const auto& [tree, is_needed] : is_checkpoint) {
-    // On a full disk, the results matter more than the inputs.
-    const Status copied = copy_tree(from.value(), to, import_pin(tree), is_needed);
-    if (!copied.ok() && is_needed) return copied.error();
+    Status copied = copy_tree(from.value(), to, import_pin(tree), is_needed);
+    // Links do not share chunks with earlier jobs, but fit on a full disk.
+    if (!copied.ok()) copied = copy_tree(from.value(), to, import_pin(tree), true);
+    if (!copied.ok() && (is_needed || copied.error().code == Code::io)) return copied.error();
     if (is_needed || to.is_whole(import_pin(tree).id).value_or(false))
       whole.insert(tree);
     else
