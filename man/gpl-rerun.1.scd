@@ -41,8 +41,8 @@ job ends, so a rerun with the original files needs each *--secret* again. An act
 be rerun. The rerun of a call whose arguments were in shared memory fails; see *gpulayer*(3).
 
 The new job has the original's variables, including the inherited ones. They are deleted with
-the job's source. A rerun with the current files then inherits yours and warns, or is refused if the
-original had *--env*.
+the job's source, and a rerun is then refused. Standard input is not stored. If the original had a
+pipe or file there, a rerun that reads its input fails with exit code 125.
 
 _JOB_ is a job number, a list such as *1-3,8*, a job name, *last* or *all*. See JOBS in
 *gpl*(1). _JOB_._TASK_ and _JOB_._FIRST-LAST_ select tasks of an array, as in *14.17* and

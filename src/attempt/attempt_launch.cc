@@ -576,7 +576,7 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
   const std::vector<EnvironmentVariable> of_slurm =
       slurm::slurm_variables(job, offer.name, folder, temp_folder);
   source.asked.insert(source.asked.begin(), of_slurm.begin(), of_slurm.end());
-  std::ranges::move(requeue_variables(order, site, temp_folder), std::back_inserter(source.asked));
+  std::ranges::move(requeue_variables(order, temp_folder), std::back_inserter(source.asked));
   follow_python(order, words.front());
   if (!found.uv_folder.empty()) use_uv_stand_in(found.uv_folder, job, words, source.asked);
   if (!is_gang(job)) {

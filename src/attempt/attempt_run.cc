@@ -279,7 +279,8 @@ bool AttemptRun::make_ready() {
 void AttemptRun::line_up(AttemptRun& before) {
   if (!make_ready()) return;
   // The devices are still those of the one before, and input is for one that has begun.
-  if (order_.description.requirement.gpus > 0 || takes_stdin(order_.description.spec)) return;
+  const JobSpec& spec = order_.description.spec;
+  if (order_.description.requirement.gpus > 0 || takes_stdin(spec) || *spec.lacks_stdin) return;
   if (before.phase_ != Phase::running || before.was_followed_ || !site_.may_begin) return;
   if (const auto until = site_.may_begin(order_.fence, &before.order_.fence))
     follow(before, std::min(*until, site_.loop.now() + follows_for));
@@ -481,7 +482,7 @@ Status AttemptRun::start_by(const std::function<Status(const Launch&)>& start,
   launch.required_programs = *order_.description.spec.needs;
   if (*order_.may_decline) launch.required_programs.push_back(program_);
   launch.thin_environment = plan_thin_environment(order_.description, temp_folder_, program_);
-  launch.requeue_path = requeue_path_of(order_, site_, temp_folder_);
+  launch.requeue_path = requeue_path_of(order_, temp_folder_);
   if (const BatchScript* batch = order_.description.spec.batch->get())
     launch.shared_directory = *batch->shared_directory;
   launch.output_directory = new_output_directory(order_.description.spec);

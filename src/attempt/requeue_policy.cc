@@ -6,29 +6,26 @@
 namespace gpl::attempt {
 
 /// Returns "" if there is none. Requires a batch script.
-static std::string requeue_obstacle(const JobDescription& job, const AttemptSite& site) {
+static std::string requeue_obstacle(const JobDescription& job) {
   const RequeuePolicy policy = *(*job.spec.batch)->requeue;
   if (policy == RequeuePolicy::refused) return "it has --no-requeue";
   if (policy == RequeuePolicy::unsupported) return "it was submitted before gpl could requeue jobs";
-  if (!site.kill_at) return "it runs without a queue. Start a worker with 'gpl worker --detach'";
   if (is_service(job)) return "it is a service";
   return job.spec.pass_stdin ? "its input cannot be repeated" : "";
 }
 
-std::string requeue_path_of(const AttemptOrder& order, const AttemptSite& site,
-                            const std::string& temp_folder) {
-  return *order.description.spec.batch && requeue_obstacle(order.description, site).empty()
+std::string requeue_path_of(const AttemptOrder& order, const std::string& temp_folder) {
+  return *order.description.spec.batch && requeue_obstacle(order.description).empty()
              ? temp_folder + "/.requeue"
              : "";
 }
 
 std::vector<EnvironmentVariable> requeue_variables(const AttemptOrder& order,
-                                                   const AttemptSite& site,
                                                    const std::string& temp_folder) {
   if (!*order.description.spec.batch) return {};
-  const std::string path = requeue_path_of(order, site, temp_folder);
+  const std::string path = requeue_path_of(order, temp_folder);
   std::vector<EnvironmentVariable> variables = {
-      {requeue_variable, path.empty() ? requeue_obstacle(order.description, site) : path}};
+      {requeue_variable, path.empty() ? requeue_obstacle(order.description) : path}};
   if (order.try_number > 1)
     variables.push_back({"SLURM_RESTART_COUNT", std::to_string(order.try_number - 1)});
   return variables;

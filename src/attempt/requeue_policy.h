@@ -9,12 +9,10 @@
 namespace gpl::attempt {
 
 /// Returns the path for the attempt's RequeueChannel, or "" if it gets none.
-std::string requeue_path_of(const AttemptOrder& order, const AttemptSite& site,
-                            const std::string& temp_folder);
+std::string requeue_path_of(const AttemptOrder& order, const std::string& temp_folder);
 
 /// `requeue_variable` and SLURM_RESTART_COUNT. Empty unless the job is a batch script.
 std::vector<EnvironmentVariable> requeue_variables(const AttemptOrder& order,
-                                                   const AttemptSite& site,
                                                    const std::string& temp_folder);
 
 struct RequeueDecision {

@@ -49,7 +49,8 @@ def test_a_peer_that_joins_later_has_the_history_when_the_founder_is_gone(gpl, r
         assert founder("leave").returncode == 0
         assert second.job(job)["command"][-2:] == [BALLAST, "y" * 2000]
         # Like a source, the variables of an ended job leave with the machine that stores them.
-        assert b"variables are no longer stored" in second("rerun", str(job)).stderr
+        done = second("rerun", str(job))
+        assert done.returncode != 0 and b"variables are no longer stored" in done.stderr
 
 
 def test_jobs_that_ended_without_an_attempt_are_told_in_detail(peer):

@@ -31,6 +31,16 @@ def test_a_job_of_the_private_queue_and_its_rerun_have_all_variables(run):
         assert result_of(run, "rerun", *options, "1", env={"SEED": "4"}) == "3 /laptop/hf made-up"
 
 
+def test_a_rerun_lacks_credentials_once_the_queue_has_become_a_cluster(run):
+    ok(run, "run", *SHOW, env=CALLER)
+    ok(run, "worker", "--detach")
+    try:
+        for options in ([], ["--as-it-was"]):
+            assert result_of(run, "rerun", *options, "1") == "3 none none"
+    finally:
+        ok(run, "worker", "stop")
+
+
 def test_a_cluster_job_lacks_credentials_and_names_them_if_it_fails(peer, run):
     done = run("run", *SHOW, env=CALLER, text=True)
     assert (done.stdout, done.stderr) == ("3 none none\n", "")

@@ -163,7 +163,7 @@ struct JobLayout {
   friend bool operator==(const JobLayout&, const JobLayout&) = default;
 };
 
-/// What a job takes from the process that submits it. See docs/internals/variables.md.
+/// The state that a job inherits from its submitter. See docs/internals/variables.md.
 struct CallerState {
   std::string variables = {};              ///< in the form of packed_environment.h
   std::vector<std::string> withheld = {};  ///< the names of the credentials that were left out
@@ -226,6 +226,7 @@ struct JobSpec {  // NOLINT(clang-analyzer-optin.performance.Padding): the order
   /// The client forwards its standard input as with `pass_stdin`. The job may never read it, so it
   /// is scheduled and restarted like a job without input.
   Added<bool> offers_stdin = {};
+  Added<bool> lacks_stdin = {};  ///< a rerun of a job with input: a read fails the job
   friend bool operator==(const JobSpec&, const JobSpec&) = default;
 };
 

@@ -149,17 +149,19 @@ Result<posix::Fd> KeptAttempt::open_input() {
     return std::move(notices.value().read);
   }
   const JobSpec& spec = order().description.spec;
-  if (!takes_stdin(spec)) {
+  const bool is_fed = takes_stdin(spec) || *spec.lacks_stdin;
+  if (!is_fed) {
     if (!site().null.valid()) site().null.reset(::open("/dev/null", O_RDONLY | O_CLOEXEC));
     if (posix::Fd null(::fcntl(site().null.get(), F_DUPFD_CLOEXEC, 0)); null.valid()) return null;
   }
   // Without /dev/null a pipe that nobody writes to reads as empty too.
   Result<posix::Pipe> pipe = posix::make_pipe();
   if (!pipe.ok()) return std::move(pipe).error();
-  if (takes_stdin(spec))
+  if (is_fed)
     input_.attach(
         std::move(pipe.value().write),
         posix::Fd(spec.terminal ? -1 : ::fcntl(pipe.value().read.get(), F_DUPFD_CLOEXEC, 0)));
+  if (*spec.lacks_stdin) input_.cut_off();
   return std::move(pipe.value().read);
 }
 
@@ -301,9 +303,10 @@ void KeptAttempt::carry_output(Moment now) {
 void KeptAttempt::carry_input(Moment now) {
   if (input_.count_reads()) input_moved_at_ = now;
   if (input_.is_overrun() && !std::exchange(is_input_overrun_, true)) {
-    tell_user(
-        "the job's standard input was cut off, because the client disconnected. To run "
-        "without a client, upload the input with --data");
+    tell_user(*order().description.spec.lacks_stdin
+                  ? "the original job's standard input was not stored. Use 'gpl run' again"
+                  : "the job's standard input was cut off, because the client disconnected. To "
+                    "run without a client, upload the input with --data");
     if (!ended()) end_as(Exited{125}, grace_period());
     fail_if_successful();
   }

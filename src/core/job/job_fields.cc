@@ -75,7 +75,8 @@ using SpecFields = FieldTable<
     Field<&JobSpec::needs, history, interpreter, session, rerun>,
     Field<&JobSpec::caller, interpreter, session, rerun>,
     Field<&JobSpec::variables_tree, history, notification, build, rerun>,
-    Field<&JobSpec::offers_stdin>>;
+    Field<&JobSpec::offers_stdin>,
+    Field<&JobSpec::lacks_stdin, rerun>>;
 
 using RequirementFields = FieldTable<
     Field<&Requirement::gpus, session, rerun_merged>,
@@ -150,6 +151,8 @@ void copy_fields(FieldUse use, const JobDescription& from, JobDescription& to) {
   field_table::SpecFields::copy(use, from.spec, to.spec);
   field_table::RequirementFields::copy(use, from.requirement, to.requirement);
   field_table::DescriptionFields::copy(use, from, to);
+  if (use == FieldUse::rerun && takes_stdin(from.spec) && !from.spec.terminal)
+    to.spec.lacks_stdin = true;
 }
 
 void fill_fields(FieldUse use, const Requirement& from, Requirement& to) {

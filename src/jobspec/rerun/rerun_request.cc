@@ -91,11 +91,6 @@ Result<JobRequest> original_request(client::Session& session, const Rerun& rerun
   }
   if (needs_shared_directory(job.spec))
     if (Status found = slurm::require_shared_directory(job.spec); !found.ok()) return found.error();
-  if (!job.spec.variables_tree->empty() &&
-      std::ranges::all_of(job.spec.env, is_public_variable, &EnvironmentVariable::name)) {
-    warn_once("the job's variables are no longer stored, so the rerun inherits your current ones");
-    job.spec.variables_tree->clear();
-  }
   // Submission finds the rest again.
   job.tree.clear();
   *job.spec.layout = {};
