@@ -37,7 +37,7 @@ std::string host_to_reach(const std::string& listening_host) {
 }  // namespace
 
 /// A job binds its port seconds later, so ports are handed out in turn. The random start keeps
-/// other workers and local runs on this machine apart.
+/// other workers on this machine apart.
 std::optional<std::uint16_t> next_free_port() {
   constexpr int max_attempts = 100;
   static std::uint64_t turn = posix::some_number();

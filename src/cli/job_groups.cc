@@ -2,13 +2,15 @@
 
 #include <algorithm>
 
+#include "gpl/client/job_words.h"
 #include "gpl/config/private_queue.h"
 
 namespace gpl::cli {
 
 void route_to_private_queue(ParsedOptions& options, std::span<const std::string> jobs) {
-  if (!jobs.empty() && std::ranges::all_of(jobs, client::names_private_jobs))
-    options.values["peers"] = {config::private_queue_url};
+  if (jobs.empty() || !std::ranges::all_of(jobs, client::names_private_jobs)) return;
+  options.values["peers"] = {config::private_queue_url};
+  client::set_names_private_queue(true);
 }
 
 Result<std::vector<JobGroup>> choose_job_groups(const ParsedOptions& options,

@@ -9,6 +9,7 @@
 #include "gpl/artifact/chunk.h"
 #include "gpl/artifact/unnamed_environments.h"
 #include "gpl/client/fetch.h"
+#include "gpl/client/job_words.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/session_edits.h"
 #include "gpl/core/text.h"
@@ -81,7 +82,7 @@ void mention_edits_of(client::Session& peer, const wire::JobSummary& job,
   if (!paths.empty()) message += ": " + printable(paths.front());
   if (paths.size() > 1) message += " and " + counted(paths.size() - 1, "other file");
   voice.say(message + ". The new session starts without them. Download them with 'gpl get " +
-            std::to_string(job.id.value) + "'");
+            client::job_argument(job.id) + "'");
 }
 
 }  // namespace

@@ -146,7 +146,7 @@ Result<SessionLogin> await_session(client::Session& peer, JobId id, const std::s
   return Error{Code::busy,
                "the session keeps starting. Run 'gpl dev' again to wait for it, or end it with "
                "'gpl cancel " +
-                   std::to_string(id.value) + "'"};
+                   client::job_argument(id) + "'"};
 }
 
 Status check_login(client::Session& peer, JobId job, const SshEntry& entry,
@@ -171,7 +171,7 @@ Error proxy_to_session(client::Session& peer, JobId job, const config::Folders& 
   if (known.value().outcome)
     return {Code::not_found,
             "the session has ended: " + client::outcome_words(*known.value().outcome) +
-                ". 'gpl get " + std::to_string(job.value) +
+                ". 'gpl get " + client::job_argument(job) +
                 "' downloads its files, and 'gpl dev' starts a new one"};
   int ends[2];
   if (!posix::make_socket_pair(ends)) return posix::io_error("cannot create a socket");

@@ -169,6 +169,42 @@ def test_local_addresses_the_queue_beside_a_cluster(peer):
     assert (ok(run, "logs", f"L{report['job']}"), ok(run, "logs", "last")) == ("private", "in the cluster")
 
 
+def test_hints_beside_a_cluster_name_the_private_job(peer):
+    run = peer.place
+    job = ok(run, "submit", "--local", "--", "touch", "model")
+    ok(run, "wait", job)
+    assert f"gpl get {job}" in ok(run, "status", job) and f"gpl get {job}" in ok(run, "status", "--local", "--all")
+    again = ok(run, "rerun", job)
+    assert again.startswith("L") and run("wait", again).returncode == 0
+
+
+@pytest.mark.parametrize("options", [[], ["--as-it-was"]])
+def test_a_rerun_fails_if_it_reads_input_that_was_not_stored(run, options):
+    assert ok(run, "run", "--", "wc", "-l", input=b"a\nb\n") == "2"
+    for _ in range(2):
+        assert run("wait", ok(run, "rerun", *options, "last")).returncode == 125
+        assert b"standard input was not stored" in run("logs", "last").stderr
+    ok(run, "run", "--", "true", input=b"unread\n")
+    ok(run, "wait", ok(run, "rerun", *options, "last"))
+
+
+def test_a_retry_of_a_plain_run_gets_the_input_again(run):
+    (run.work / ".gpl.toml").write_text("retries = 1\n")
+    done = run("run", "--", "sh", "-c", f"cat; [ -e {run.base}/tried ] || ! touch {run.base}/tried", input=b"line\n")
+    assert (done.returncode, done.stdout) == (0, b"line\n" * 2)
+
+
+@pytest.mark.skipif(IS_PORTABLE, reason="it knows no control groups")
+@pytest.mark.parametrize("kills", ["true", "false"])
+def test_a_submission_says_if_logout_will_kill_the_job(run, kills):
+    ok(run, "submit", "--hold", "--", "true")
+    provide(run.bin, busctl=f"echo b {kills}")
+    (run.base / "cgroup").write_text("0::/user.slice/user-0.slice/session-3.scope\n")
+    inside = f"mount --bind {run.base}/cgroup /proc/{peer_of(run)}/cgroup; gpl submit -- true"
+    done = run.command("unshare", "--mount", "sh", "-ec", inside)
+    assert done.returncode == 0 and (b"killed when you log out" in done.stderr) == (kills == "true")
+
+
 def test_twenty_first_submissions_start_one_peer(run):
     clients = [run.start("submit", "--", "true") for _ in range(20)]
     results = [client.communicate(timeout=60) for client in clients]

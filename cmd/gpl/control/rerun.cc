@@ -1,5 +1,6 @@
 #include "commands.h"
 #include "gpl/client/failed_save.h"
+#include "gpl/client/job_words.h"
 #include "gpl/client/text_table.h"
 #include "gpl/core/packed_environment.h"
 #include "gpl/jobspec/rerun_filter.h"
@@ -234,7 +235,7 @@ int rerun(Call& call) {
     reruns[old.job.id].push_back(job.value());
     made.push_back({{"job", job.value()}, {"rerun_of", old.job.id}});
     if (!call.options.has("json"))
-      code = std::max(code, print(std::to_string(job.value().value) + "\n"));
+      code = std::max(code, print(client::job_argument(job.value()) + "\n"));
   }
   say_which_files(call, as_now, as_then, !changes.empty());
   return call.options.has("json")

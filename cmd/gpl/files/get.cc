@@ -23,6 +23,7 @@
 #include "gpl/client/fetch.h"
 #include "gpl/client/job_mirror.h"
 #include "gpl/client/job_source.h"
+#include "gpl/client/job_words.h"
 #include "gpl/client/progress_line.h"
 #include "gpl/client/run_report.h"
 #include "gpl/client/text_table.h"
@@ -531,6 +532,7 @@ int get(Call& call) {
   const bool several = groups.value().size() > 1 || groups.value().front().jobs.size() > 1;
   Getting getting(call.options, client::normalize_typed_patterns({patterns, words.end()}));
   for (JobGroup& group : groups.value()) {
+    client::set_names_private_queue(!group.prefix.empty());
     getting.set_prefix(group.prefix);
     if (getting.is_source()) {
       for (const client::ChosenJob& chosen : group.jobs)

@@ -186,8 +186,8 @@ int show_all(client::Session& session, const ParsedOptions& options) {
   if (options.has("json")) return print(views::jobs_json(jobs.value()));
   if (options.has("quiet")) return print_numbers(jobs.value());
   if (jobs.value().empty())
-    session.voice().say(options.has("everyone") ? "the cluster's history has no jobs"
-                                                : "you have no jobs in the cluster's history. Pass "
+    session.voice().say(options.has("everyone") ? "the history has no jobs"
+                                                : "you have no jobs in the history. Pass "
                                                   "--everyone to include other users' jobs");
   return print_job_list(jobs.value(), options);
 }

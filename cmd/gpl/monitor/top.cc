@@ -7,6 +7,7 @@
 
 #include "commands.h"
 #include "gpl/client/gpu_table.h"
+#include "gpl/client/job_words.h"
 #include "gpl/client/local_terminal.h"
 #include "gpl/client/log_tail.h"
 #include "gpl/client/ssh_channel.h"
@@ -123,7 +124,7 @@ class TopPages {
     if (log_) {
       lines = pager_->draw(log_->lines(), log_->dropped(), screen);
       hint = "q back  ↑↓ scroll  Job " + std::to_string(jobs_.selected()->value) + ": " +
-             log_state() + ". Whole log: gpl logs " + std::to_string(jobs_.selected()->value);
+             log_state() + ". Whole log: gpl logs " + client::job_argument(*jobs_.selected());
     } else if (pager_) {
       const client::Screen whole{screen.now, columns, {}, true, screen.has_colour};
       const std::string text =

@@ -119,7 +119,7 @@ std::string named_peers(const ParsedOptions& options) {
 
 int announce_session(Call& call, JobId id, const dev::SshEntry& entry,
                      const dev::SessionLogin& login, bool is_new) {
-  const std::string number = std::to_string(id.value);
+  const std::string number = client::job_argument(id);
   if (!login.warning.empty()) complain("warning: " + login.warning);
   Status usable = entry.write(id, login, named_peers(call.options));
   if (usable.ok()) usable = dev::check_login(*call.session, id, entry, call.voice);
@@ -165,7 +165,7 @@ int sync_session(Call& call, const wire::JobSummary& job, const dev::SshEntry& e
                                           has_ended, call.voice);
   if (!synced.ok()) return complain_of(synced.error(), 1);
   complain("the session has ended: " + client::outcome_words(*outcome) + ". 'gpl get " +
-           std::to_string(job.id.value) + "' downloads the files that changed there");
+           client::job_argument(job.id) + "' downloads the files that changed there");
   return 1;
 }
 

@@ -162,7 +162,6 @@ client::Attachment attachment_of(const JobDescription& job, std::string here, co
   attachment.expects_task_outputs = *job.line_use != LineUse::argument;
   attachment.has_checkpoint = static_cast<bool>(job.checkpoint);
   attachment.follows_links = options.has("follow-links");
-  attachment.is_local = options.has("local");
   attachment.on_loss = job.on_loss;
   if (const auto* array = std::get_if<Array>(&job.shape)) attachment.array = *array;
   attachment.targets.task_folder = options.last("output-dir");
@@ -389,8 +388,7 @@ int submit(Call& call) {
   if (!job.ok()) return complain_of(job.error(), exit_failed);
   if (options.has("json"))
     return print(to_text({{"schema", 1}, {"job", job.value().id}}), exit_failed);
-  const std::string prefix = options.has("local") ? "L" : "";
-  return print(prefix + std::to_string(job.value().id.value) + "\n", exit_failed);
+  return print(client::job_argument(job.value().id) + "\n", exit_failed);
 }
 
 int attach(Call& call) {

@@ -3,6 +3,7 @@
 
 #include "commands.h"
 #include "gpl/attempt/job_port.h"
+#include "gpl/client/job_words.h"
 #include "gpl/client/service_start.h"
 #include "gpl/core/service.h"
 #include "gpl/jobspec/job_request.h"
@@ -53,7 +54,7 @@ void warn_of_old_checkpoint(client::Session& session, JobId update, const std::s
       complain(
           "warning: the update starts without a checkpoint. To download the files of the previous "
           "version, run 'gpl get " +
-          std::to_string(old.id.value) + "'");
+          client::job_argument(old.id) + "'");
 }
 
 int start_service(Call& call) {
@@ -87,7 +88,7 @@ int start_service(Call& call) {
       return 0;
     case client::ServiceStart::interrupted:
       voice.say(name + " keeps starting. See 'gpl status " + name +
-                "', or stop it with 'gpl cancel " + std::to_string(job.value) + "'");
+                "', or stop it with 'gpl cancel " + client::job_argument(job) + "'");
       return 128 + SIGINT;
     case client::ServiceStart::failed:
       break;

@@ -51,7 +51,7 @@ class DeviceLedger {
   /// between begin_placing and its end. `who` fills the hold's words: holder, since, ends_by.
   /// `known`: the holds by which the placement was made. Code::busy, and nothing is taken, when
   /// another user has taken something of these devices since: look again.
-  /// `keeper`: the real path of the caller's state directory, or "" in a local run.
+  /// `keeper`: the real path of the caller's state directory.
   Result<std::vector<posix::Fd>> take(const Placement& placement,
                                       const std::vector<Accelerator>& devices,
                                       const DeviceHold& who, const std::vector<DeviceHold>& known,

@@ -5,7 +5,7 @@
 #include "gpl/client/submission.h"
 #include "gpl/config/configuration.h"
 
-/// What a job takes from the process that submits it. See docs/internals/variables.md.
+/// The state that a job inherits from its submitter. See docs/internals/variables.md.
 namespace gpl::client {
 
 /// Appends an argument of --env. NAME alone takes the caller's value, or nothing if there is none.

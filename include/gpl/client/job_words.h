@@ -57,6 +57,11 @@ enum class Shown : std::size_t { date = 10, minute = 16, second = 19 };
 /// In this machine's time zone.
 std::string local_time(Instant at, Shown shown = Shown::minute);
 
+/// The word by which other commands find a job of this command's queue: "3", or "L3" if the user
+/// has named the private queue.
+std::string job_argument(JobId job);
+void set_names_private_queue(bool is_named);
+
 /// The message after a client detaches from a running job.
 std::string goes_on_words(JobId job);
 

@@ -36,12 +36,7 @@ struct Attachment {
   bool ends_with_client = false;           ///< it cannot be detached, and SIGHUP cancels it
   bool is_own = true;                      ///< this user chose its --out patterns
   std::vector<std::string> typed_outputs;  ///< see SubmissionRequest
-  bool is_local = false;                   ///< the user has chosen the private queue with --local
 
-  /// The word by which other commands find the job.
-  std::string word_for(JobId job) const {
-    return (is_local ? "L" : "") + std::to_string(job.value);
-  }
   /// Else nobody follows what it writes: only its end is waited for.
   bool takes_output() const { return !shows_progress || !targets.task_folder.empty(); }
 };

@@ -220,7 +220,7 @@ class Search {
     return success();
   }
 
-  /// A local run can stage paths that are too long for output files.
+  /// A job can stage paths that are too long for output files.
   bool is_staged_directory(const std::string& path, const struct stat& status) const {
     if (posix::ctime_ns(status) < mark_.changed_ns) return true;
     if (mark_.staged == nullptr) return false;

@@ -25,6 +25,7 @@
 #include "gpl/artifact/write_gate.h"
 #include "gpl/client/delivered_files.h"
 #include "gpl/client/download_paths.h"
+#include "gpl/client/job_words.h"
 #include "gpl/client/progress_line.h"
 #include "gpl/core/job.h"
 #include "gpl/core/job_paths.h"
@@ -224,7 +225,7 @@ JobFiles::Selection JobFiles::select(const std::vector<artifact::Entry>& wanted)
     if (is_above(file.local_path())) pattern += " --per-task";
     selection.conflicts.push_back(
         {entry_of(file, file.local_path()),
-         reason + ". Fetch this copy with 'gpl get " + std::to_string(job_.value) + "." +
+         reason + ". Fetch this copy with 'gpl get " + job_argument(job_) + "." +
              format_task_id(file.task) + pattern + " --into DIR'" +
              (file.directory->empty() ? ", or all with --per-task" : "")});
   };
@@ -289,7 +290,7 @@ std::vector<artifact::Entry> JobFiles::take_outdated(Selection& selection,
         "kept the newer local copy of " + printable(outdated.front().path) +
         (outdated.size() > 1 ? " and " + counted(outdated.size() - 1, "other file") : "") +
         ". The cluster has only an older version. To download that, run 'gpl get " +
-        std::to_string(job_.value) + " --into DIR'";
+        job_argument(job_) + " --into DIR'";
   return outdated;
 }
 
@@ -450,8 +451,7 @@ Result<artifact::Delivered> JobFiles::download(const Selection& selection,
   std::ranges::move(failed, std::back_inserter(delivered.value().failed));
   if (may_resume && landing.value().keep_for_resuming())
     warnings_.push_back("the partial download is kept in " + landing.value().path() +
-                        ". Run 'gpl get " + (is_source_ ? "--source " : "") +
-                        std::to_string(job_.value) +
+                        ". Run 'gpl get " + (is_source_ ? "--source " : "") + job_argument(job_) +
                         "' with the same target directory to resume it, or delete it");
 
   return delivered;
@@ -470,7 +470,7 @@ void JobFiles::warn_of_restarted_logs(const Selection& selection) {
       (logs.size() == 1 ? " has" : " and " + counted(logs.size() - 1, "other file") + " have") +
       " only what the last attempt wrote. To append across attempts, keep a log inside the "
       "--checkpoint directory. For the earlier versions, run 'gpl get " +
-      std::to_string(job_.value) + " " + std::string(wire::earlier_directory) + "'";
+      job_argument(job_) + " " + std::string(wire::earlier_directory) + "'";
 }
 
 void JobFiles::record_downloaded(const Selection& selection, const artifact::Delivered& delivered,

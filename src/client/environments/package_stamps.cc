@@ -14,7 +14,7 @@
 namespace gpl::client {
 namespace {
 
-/// A build in a local run writes these.
+/// A build in the private queue writes these.
 bool is_build_product(const std::string& path) {
   return path.starts_with("build/") || path.find(".egg-info/") != std::string::npos ||
          path.ends_with(".pyc");
@@ -98,7 +98,7 @@ std::string editable_stamps(const std::filesystem::path& directory, const JobSpe
   for (const auto& [name, value] : spec.env)
     if (std::ranges::count(variables, name) > 0)
       stamps.append(name).append("=").append(value).append("\n");
-  // The build of a local run inherits them.
+  // A build in the private queue inherits them.
   for (const std::string& name : variables)
     if (const char* value = std::getenv(name.c_str()))
       stamps.append(name).append(":").append(value).append("\n");

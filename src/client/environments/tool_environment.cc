@@ -52,7 +52,7 @@ void choose_tools(SubmissionRequest& request, bool runs_here, const Voice& voice
   const Boxed<ToolEnvironment> earlier = std::exchange(*asked.tools, {});
   const bool is_named = !asked.environment.empty() &&
                         !is_lock_file(asked.environment.substr(0, asked.environment.find(':')));
-  // A local run has the caller's PATH anyway.
+  // A job of the private queue has the caller's PATH anyway.
   if (*asked.image || (!earlier && (asked.environment == "none" || (runs_here && !is_named))))
     return;
   const probe::EnvironmentSearch search = probe::own_environment_search();

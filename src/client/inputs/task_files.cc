@@ -9,6 +9,7 @@
 #include "gpl/artifact/placed_entries.h"
 #include "gpl/attempt/task_lines.h"
 #include "gpl/client/fetch_attachment.h"
+#include "gpl/client/job_words.h"
 #include "gpl/core/job_paths.h"
 
 namespace gpl::client {
@@ -163,7 +164,7 @@ void warn_of_tasks_without_output(JobId job, const Array& array,
   if (writers.empty() || others.empty()) return;
   voice.complain("warning: " + counted(others.size(), "task") +
                  " succeeded, but wrote nothing that --out names. See 'gpl logs " +
-                 std::to_string(job.value) + "." + format_task_id(others.front()) + "'");
+                 job_argument(job) + "." + format_task_id(others.front()) + "'");
 }
 
 }  // namespace gpl::client

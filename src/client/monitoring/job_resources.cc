@@ -73,10 +73,11 @@ std::vector<std::pair<std::string, std::string>> format_resources(
     constexpr std::uint64_t min_average_ms = 100;
     const bool is_short = cpus && all.totals.run_ms < min_average_ms;
     const std::string average = cpus ? format_tenths(*cpus) : "";
-    lines.emplace_back("CPU use", format_use(is_short ? std::to_string(all.totals.cpu_ms) : average,
-                                             is_short ? "ms in total" : "on average" + each,
-                                             counted(all.cpus, "CPU") + reserved,
-                                             now(current, has_several_tasks)));
+    lines.emplace_back("CPU use",
+                       format_use(is_short ? std::to_string(all.totals.cpu_ms) : average,
+                                  is_short ? "ms in total" : "on average" + each,
+                                  all.cpus > 0 ? counted(all.cpus, "CPU") + reserved : "",
+                                  now(current, has_several_tasks)));
     lines.emplace_back(
         "memory use",
         format_use(format_used_size(all.totals.peak_memory_bytes), "at peak" + each,

@@ -75,7 +75,7 @@ void say_failed_tasks(Session& session, const RunReport& report, const Attachmen
     voice.say(name_of_job(job.id) + " was " + format_action(*cancel));
   if (job.failed_tasks.empty()) return;
   constexpr std::size_t most_named = 5;
-  const std::string number = attachment.word_for(job.id) + ".";
+  const std::string number = job_argument(job.id) + ".";
   std::string tasks;
   std::string again;
   for (std::size_t i = 0; i < std::min(job.failed_tasks.size(), most_named); ++i) {
@@ -86,12 +86,11 @@ void say_failed_tasks(Session& session, const RunReport& report, const Attachmen
     again.append(" ").append(number).append(words);
   }
   const bool are_more = job.failed_tasks.size() > most_named;
-  if (are_more) again = " \"$(gpl status -q --failed " + attachment.word_for(job.id) + ")\"";
+  if (are_more) again = " \"$(gpl status -q --failed " + job_argument(job.id) + ")\"";
   // On their own, these tasks would run although the tasks that they follow have failed.
   std::string earlier;
-  for (const JobId id : failed_prerequisites(session, job))
-    earlier += attachment.word_for(id) + " ";
-  if (!earlier.empty()) again = " --failed " + earlier + attachment.word_for(job.id);
+  for (const JobId id : failed_prerequisites(session, job)) earlier += job_argument(id) + " ";
+  if (!earlier.empty()) again = " --failed " + earlier + job_argument(job.id);
   const std::string rest = job.status.reason != JobReason::max_failures || job.cancelled == 0
                                ? ""
                                : ", " + std::to_string(job.cancelled) + " " + job.why;
@@ -538,7 +537,7 @@ void Attendance::output_failed(wire::OutputStream stream, int error) {
     has_lost_output_ = true;
     return voice_.complain(words_on_failure(stream, error) +
                            ". The job keeps running. Read its output with 'gpl logs " +
-                           attachment_.word_for(job_.value_or(JobId{})) + "'");
+                           job_argument(job_.value_or(JobId{})) + "'");
   }
   exit_instead_ = 128 + SIGPIPE;
   if (attachment_.only_looks) leave_ = true;
@@ -551,8 +550,7 @@ void Attendance::file_failed(const std::string& path, int error) {
   if (std::exchange(lacks_a_file_, true)) return;
   progress_.clear();
   voice_.complain("cannot write " + path + ": " + posix::errno_text(error) +
-                  ". Read the output with 'gpl logs " +
-                  attachment_.word_for(job_.value_or(JobId{})) + "'");
+                  ". Read the output with 'gpl logs " + job_argument(job_.value_or(JobId{})) + "'");
 }
 
 void Attendance::add_empty_files() {
@@ -650,7 +648,7 @@ Results settle_files(Session& session, const RunReport& report, const Attachment
   const auto bring = [&](const std::vector<artifact::Entry>& wanted) {
     Result<artifact::Delivered> brought = made.value().bring(
         wanted, attachment.target_folder, attachment.on_terminal,
-        sparing_for_out(report.job, attachment.word_for(report.job), attachment.taken_at,
+        sparing_for_out(report.job, job_argument(report.job), attachment.taken_at,
                         attachment.follows_links,
                         attachment.is_own ? spec.outputs : std::vector<std::string>(),
                         attachment.typed_outputs, attachment.target_folder));
@@ -679,14 +677,13 @@ Results settle_files(Session& session, const RunReport& report, const Attachment
     voice.complain(made.value().lacking());
     results.complete = results.complete && spec.outputs.empty();
   }
-  report_environments(results.environments, attachment.word_for(report.job), voice);
-  report_withheld(results.withheld, attachment.word_for(report.job), voice);
+  report_environments(results.environments, job_argument(report.job), voice);
+  report_withheld(results.withheld, job_argument(report.job), voice);
   if (results.kept.size() == results.withheld.size()) return results;
   std::string words =
       count_kept(results.kept, staged) + (results.kept.size() == 1 ? " was kept" : " were kept");
   if (!report.peer.empty()) words += " on " + report.peer;
-  words += " (" + name_some(results.kept) + "). Fetch with 'gpl get " +
-           attachment.word_for(report.job) +
+  words += " (" + name_some(results.kept) + "). Fetch with 'gpl get " + job_argument(report.job) +
            (results.needs_follow_links ? " --follow-links'" : "'");
   voice.say(words + (spec.outputs.empty() ? ", or pass --out next time" : ""));
   return results;

@@ -133,7 +133,7 @@ std::string format_last_lines(const wire::JobSummary& job) {
   constexpr std::size_t max_line_width = 300;
   if (!*job.service || (*job.service)->last_lines.empty()) return "";
   std::string text = "Last lines of " + printable(job.name) + " before it failed (gpl logs " +
-                     std::to_string(job.id.value) + "):\n";
+                     job_argument(job.id) + "):\n";
   for (const std::string& line : (*job.service)->last_lines)
     text += "  " + shortened(printable(line), max_line_width) + "\n";
   return text;

@@ -10,6 +10,7 @@
 #include <format>
 
 #include "gpl/auth/device_proof.h"
+#include "gpl/client/job_words.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/machine_info.h"
 #include "gpl/posix/spawn.h"
@@ -322,7 +323,7 @@ void Session::try_later() {
   if (ssh() && job_ && places_.refused())
     return give_up({places_.why().code, places_.why().message + ". Reconnect to " +
                                             name_of_job(*job_) + " with 'gpl attach " +
-                                            std::to_string(job_->value) + "'"});
+                                            job_argument(*job_) + "'"});
   if (connections_ == 0 ? places_.refused() : places_.all_refused()) return give_up(places_.why());
   if (waited_ >= patience) return give_up(gone());
   waited_ = sum(waited_, backoff_);
@@ -363,8 +364,7 @@ Error Session::gone() const {
   if (!places_.at_socket()) words += " (" + places_.why().message + ")";
   if (job_) {
     words += ". If its machine is up, " + name_of_job(*job_) +
-             " is still running: reconnect later with 'gpl attach " + std::to_string(job_->value) +
-             "'";
+             " is still running: reconnect later with 'gpl attach " + job_argument(*job_) + "'";
   }
   return Error{Code::not_found,
                words + ". If the peer has stopped, run 'gpl worker --detach' on its machine"};

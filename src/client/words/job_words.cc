@@ -1,6 +1,7 @@
 #include "gpl/client/job_words.h"
 
 #include <algorithm>
+#include <atomic>
 #include <csignal>
 #include <cstring>
 #include <ctime>
@@ -372,11 +373,17 @@ std::string format_failing_places(const wire::JobSummary& job) {
                        : short_list(parts, "see --json") + ", while the job succeeded elsewhere";
 }
 
+static std::atomic<bool> names_private_queue;
+void set_names_private_queue(bool is_named) { names_private_queue = is_named; }
+std::string job_argument(JobId job) {
+  return (names_private_queue ? "L" : "") + std::to_string(job.value);
+}
+
 std::string kept_words(const wire::JobSummary& job) {
   if (job.kept_files == 0) return "";
   return counted(job.kept_files, "output file") + " kept" +
          (job.kept_until ? " at least until " + local_time(*job.kept_until, Shown::date) : "") +
-         ". Fetch with 'gpl get " + std::to_string(job.id.value) + "'";
+         ". Fetch with 'gpl get " + job_argument(job.id) + "'";
 }
 
 std::string local_time(Instant at, Shown shown) {
@@ -442,8 +449,7 @@ std::string job_text(const wire::JobSummary& job, Instant now, const wire::JobRe
       lines.add("change", local_time(action.at) + ", " + printable(format_action(action)));
   }
   if (job.client_gone && !has_ended(job))
-    lines.add("client",
-              "disconnected. Reconnect with 'gpl attach " + std::to_string(job.id.value) + "'");
+    lines.add("client", "disconnected. Reconnect with 'gpl attach " + job_argument(job.id) + "'");
   if (job.left_out_bytes > 0)
     lines.add("output", format_file_size(job.left_out_bytes) +
                             " omitted, because the log limit was reached or the disk was full");
@@ -454,7 +460,7 @@ std::string job_text(const wire::JobSummary& job, Instant now, const wire::JobRe
 }
 
 std::string goes_on_words(JobId job) {
-  const std::string number = std::to_string(job.value);
+  const std::string number = job_argument(job);
   return name_of_job(job) + " keeps running. Reconnect with 'gpl attach " + number +
          "', or stop it with 'gpl cancel " + number + "'";
 }

@@ -245,7 +245,7 @@ std::string reason_of_end(const wire::JobSummary& job) {
 
 std::string note_of(const wire::JobSummary& job, const Screen& screen) {
   std::vector<std::string> parts = {format_ended_tasks(job)};
-  const std::string id = std::to_string(job.id.value);
+  const std::string id = job_argument(job.id);
   if (job.tasks > 1 && job.failed > 0)
     parts.push_back(std::to_string(job.failed) +
                     (has_ended(job) ? " of " + std::to_string(job.tasks) : "") + " failed");

@@ -7,11 +7,11 @@
 /// Checks whether the cards of an existing allocation still suit its job.
 namespace gpl {
 
-/// Returns a lock of another cluster or a local run that keeps the job from one of them, or null.
+/// Returns a lock of another queue that keeps the job from one of them, or null.
 const DeviceHold* find_foreign_obstacle(const PeerOffer& offer, const Allocation& allocation);
 
 /// Whether one of them is missing from the offer, or takes no new jobs.
-/// A card that another cluster or a local run has locked counts too.
+/// A card that another queue has locked counts too.
 bool lacks_a_card(const PeerOffer& offer, const Allocation& allocation);
 
 /// The part of a card's outside use that counts against the job. A request for a nominal size

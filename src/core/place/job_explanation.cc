@@ -69,7 +69,7 @@ std::string format_stop_cause(const JobRecord& job, const PlacedTasks& placed) {
   return *placed.is_preempted ? "being preempted" : "stopping because another node failed";
 }
 
-/// Returns "" unless another cluster or a local run has locked a card since the assignment.
+/// Returns "" unless another queue has locked a card since the assignment.
 std::string format_card_wait(const ClusterState& state, const PlacedTasks& placed) {
   const PeerOffer& offer = state.find_peer(placed.peer)->offer;
   const DeviceHold* lock = placed.begun ? nullptr : find_foreign_obstacle(offer, placed.allocation);

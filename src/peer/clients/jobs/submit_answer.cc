@@ -255,7 +255,7 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
     if (parent == nullptr || !session().has_every_right() ||
         !needs_shared_directory(asked_.job.spec) || has_tree_)
       return nullptr;
-    // The number alone could be that of a local run, or of a job in another cluster.
+    // The number alone could be that of a job in another queue.
     for (const AttemptId id : state.placed_of(parent->id))
       if (*asked_.job.submitted_by ==
           "@" + state.find_peer(state.find_placed(id)->peer)->offer.name)

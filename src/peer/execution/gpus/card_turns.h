@@ -19,7 +19,7 @@ struct CardDemand {
     JobId job;
     std::string slice;
   };
-  /// The first queued job that could use the card if no other cluster or local run held any.
+  /// The first queued job that could use the card if no other queue held any.
   std::map<std::string, Waiter> waiters;
   /// For each assigned card, the assignments that have not started their command.
   std::map<std::string, std::set<AttemptId>> assigned;

@@ -29,7 +29,7 @@ bool is_valid_pid(std::int64_t number) {
   return number > 1 && number <= std::numeric_limits<pid_t>::max();
 }
 
-/// Every job, including a local run, is below a guard. A PID that cannot be traced to the root of
+/// Every job is below a guard. A PID that cannot be traced to the root of
 /// the process tree may be one of another PID namespace.
 bool is_foreign_process(std::int64_t number) {
   if (!is_valid_pid(number)) return false;

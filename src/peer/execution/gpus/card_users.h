@@ -13,7 +13,7 @@
 /// on the pool.
 namespace gpl::peer {
 
-/// The cards that a job, a warm interpreter or a local run of any user has reserved.
+/// The cards that a job or a warm interpreter of any user has reserved.
 class ReservedCards {
  public:
   explicit ReservedCards(const std::vector<Accelerator>& cards);
