@@ -197,7 +197,7 @@ def test_a_retry_of_a_plain_run_gets_the_input_again(run):
 @pytest.mark.skipif(IS_PORTABLE, reason="it knows no control groups")
 @pytest.mark.parametrize("kills", ["true", "false"])
 def test_a_submission_says_if_logout_will_kill_the_job(run, kills):
-    ok(run, "submit", "--hold", "--", "true")
+    ok(run, "submit", "--", "true")
     provide(run.bin, busctl=f"echo b {kills}")
     (run.base / "cgroup").write_text("0::/user.slice/user-0.slice/session-3.scope\n")
     inside = f"mount --bind {run.base}/cgroup /proc/{peer_of(run)}/cgroup; gpl submit -- true"
@@ -262,7 +262,8 @@ def test_a_forgotten_checkpoint_is_gone(run):
     ok(run, "forget", "--everything", "all")
     assert [path for path in run.state.glob("gpl/*/store/objects/*") if b"secret" in path.read_bytes()] == []
     eventually(lambda: "deleted since" in ok(run, "status", first))
-    assert b"deleted or lost" in run("rerun", "--resume", first).stderr
+    done = run("rerun", "--resume", first)
+    assert done.returncode == 1 and b"no longer stored" in done.stderr
 
 
 def test_each_job_has_the_path_and_cards_of_its_own_shell(run):
