@@ -60,6 +60,7 @@ nav:
       - docs/internals/peer.md
       - docs/internals/keeper.md
       - docs/internals/private-queue.md
+      - docs/internals/importing.md
       - docs/internals/helper.md
       - docs/internals/leases.md
       - docs/internals/networking.md
