@@ -202,8 +202,9 @@ def baselines_of(owner: Any) -> Mapping[str, Baseline | None]:
 def _mark_derived(spec: Any) -> None:
     """Plain data that a module's import has computed from a changed global counts as changed."""
     names, words = vars(sys.modules[spec.name]), set(spec.loader.get_code(spec.name).co_names)
-    sources = [*(sys.modules.get(prefix + word) for word in words for prefix in ("", spec.parent + ".")), *names.values()]
-    owners = [_owners.get(id(vars(each) if type(each) is types.ModuleType else each)) for each in sources]
+    sources = [sys.modules.get(prefix + word) for word in words for prefix in ("", spec.parent + ".")]
+    owners = [_owners.get(id(vars(each) if type(each) in (types.ModuleType,) else each))
+              for each in (*sources, *names.values())]
     changed = {name for owner, table in filter(None, owners) for name in words & table.keys()
                if (baseline := table[name]) and baseline.differs_from(attributes_of(owner).get(name))}
     for statement in _source.statements_in(spec.origin) if changed else ():
