@@ -59,6 +59,7 @@ def test_old_local_runs_open_whole(run, old_runs):
     succeed(run, "forget", "1")
     assert run("get", "1").returncode == 1
     assert not list(old_runs.glob("[0-9]*")) and succeed(run, "submit", "--", "true").strip() == "5"
+    succeed(run, "wait", "5")
 
 
 def test_damage_before_the_import_is_detected(run, old_runs):
