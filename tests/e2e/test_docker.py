@@ -64,7 +64,10 @@ def test_a_container_gets_only_its_card(run, docker):
     gpus = FakeGpus(run, 2)
     run.env["CUDA_VISIBLE_DEVICES"] = "1"
     job = ("run", "--gpus", "1", *IMAGE, "printenv", "CUDA_VISIBLE_DEVICES")
-    assert "NVIDIA Container Toolkit" in refused(run, *job, code=125)
+    refusal = refused(run, *job, code=125)
+    if "'gpl doctor' there has the reason" in refusal:  # The queue had tested the runtime before the job arrived.
+        refusal = run("doctor", text=True).stdout
+    assert "NVIDIA Container Toolkit" in " ".join(refusal.split())
     (run.bin / "nvidia-container-runtime-hook").touch(0o755)
     eventually(lambda: run(*job).returncode == 0)  # The queue tests the runtime again after 5 s.
     assert ok(run, *job) == "0"

@@ -175,6 +175,8 @@ def test_the_old_keepers_jobs_can_be_cancelled_on_a_full_disk(cluster):
         machine.make_keeper_old()
         # The test's clients have another host name, which the worker could not correct on a full disk.
         node.place.command(*NAMED, node.name, node.place.gpl, "worker", "--log", node.place.work)
+        for spare in node.state().glob("peer/log/spare-*"):  # The next peer would make room by deleting it.
+            spare.unlink()
         with open(node.place.state / "filler", "wb", buffering=0) as filler:
             # The old keeper releases its reserve when it notices that the disk is full.
             for _ in range(3):
