@@ -8,6 +8,7 @@
 #include "commands.h"
 #include "gpl/cli/job_groups.h"
 #include "gpl/client/current_queue.h"
+#include "gpl/client/job_words.h"
 #include "gpl/config/private_queue.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/crash_report.h"
@@ -272,6 +273,7 @@ int run(const Command& command, const std::vector<std::string>& words, unsigned 
   if (command.fault != nullptr)
     if (const std::string fault = command.fault(options.value()); !fault.empty())
       return usage_error(name, fault + help_hint(name));
+  client::set_names_private_queue(options.value().has("local"));
   if (command.takes == Takes::job || command.takes == Takes::job_and_command) {
     const std::vector<std::string>& rest = options.value().rest;
     const bool takes_one = command.takes == Takes::job_and_command || &command == &forward_command;

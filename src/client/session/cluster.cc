@@ -12,7 +12,6 @@
 #include <vector>
 
 #include "client/session/places.h"
-#include "gpl/client/job_words.h"
 #include "gpl/client/private_queue.h"
 #include "gpl/config/configuration.h"
 #include "gpl/config/folders.h"
@@ -453,7 +452,6 @@ Result<std::unique_ptr<Session>> find_cluster(const ClusterChoice& choice,
                ? Found(std::unique_ptr<Session>())
                : open_private_queue(folders, choice.queue, voice, choice.is_plain);
   };
-  if (choice.local) set_names_private_queue(true);
   if (choice.local) return open_queue();
   ClusterChoice chosen = choice;
   if (choice.uses_project && choice.peers.empty() && !choice.only_here) {
