@@ -1840,8 +1840,9 @@ line use+, continues+, caller site+)
 secrets..., time limit?, calls?, terminal?, data..., inputs...+, umask?+,
 batch?+, has long command+, skips empty lines+, port?+, call format+, stop?+,
 sealed+, is session+, worker data...?+, python path?+, is generator+, layout?+,
-omits project files+, needs...+, caller?+, variables tree+, offers stdin+)
+omits project files+, needs...+, caller?+, variables tree+, offers stdin+, lacks stdin+)
 	Staging: copy, none. Call format: plain, packed, actor, streamed; see *FUNCTIONS*.
+	With _lacks stdin_, a rerun fails if it reads the input that its original had.
 	_Secrets_ are names only. _Folder_ is the submitter's
 	directory, in which the job runs if it is not staged. _Umask_ is the submitter's,
 	at most 0777. With _has long command_, _command_ is only the beginning. The whole command
