@@ -167,7 +167,8 @@ def test_the_compiler_settings_that_a_build_inherits_are_part_of_its_key(gpl):
 
 
 def test_a_machine_without_a_network_builds_from_the_usual_cache(laptop, tmp_path):
-    offline = '[ -z "$UV_CACHE_DIR" ] || { echo "error: Failed to fetch: thing" >&2; exit 2; }\nroot='
+    # The client polls for a build, so it shows only one that takes some time.
+    offline = '[ -z "$UV_CACHE_DIR" ] || { echo "error: Failed to fetch: thing" >&2; exit 2; }\nsleep 2\nroot='
     write_files(tmp_path, {"uv": FAKE_UV.replace("root=", offline)}, 0o755)
     done = laptop.bash(f"PATH={tmp_path}:$PATH CC=cc gpl run --local --environment uv.lock -- show", text=True)
     assert done.stdout == "locked\n" and "compiled with other settings" in done.stderr
