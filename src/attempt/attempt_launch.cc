@@ -460,7 +460,7 @@ std::vector<PathTest> path_tests_of(const AttemptOrder& order, const AttemptSite
   if (*order.description.requirement.image) {
     static const std::string home = probe::current_user().home;
     tests.emplace_back(home, F_OK);
-    if (const JobSpec& spec = order.description.spec; layout_of(spec).wants_same_path)
+    if (const JobSpec& spec = order.description.spec; layout_of(spec).contains_path)
       tests.emplace_back(ancestor_of(spec.folder, project_levels(spec)), real_directory_test);
     for (const auto& [name, value] : order.description.spec.env)
       if (name == "HOME" || name == "TMPDIR") tests.emplace_back(value, F_OK);

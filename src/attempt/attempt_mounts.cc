@@ -113,11 +113,11 @@ ProjectMount AttemptMounts::project_mount() const {
   const JobDescription& job = order_.description;
   const JobLayout& layout = layout_of(job.spec);
   const bool is_required = *job.requirement.same_path;
-  if (!*job.spec.layout || (!is_required && !layout.wants_same_path && !job.checkpoint)) return {};
+  if (!*job.spec.layout || (!is_required && !layout.contains_path && !job.checkpoint)) return {};
   ProjectMount project;
   project.source = ancestor_of(job_directory_in(work_path_, job.spec), layout.project_levels);
   const std::string_view submitted = ancestor_of(job.spec.folder, layout.project_levels);
-  if (is_required || (layout.wants_same_path && former_path_.empty())) {
+  if (is_required || (layout.contains_path && former_path_.empty())) {
     project.target = submitted;
   } else if (std::error_code missing;
              !former_path_.empty() &&

@@ -567,9 +567,9 @@ void AttemptRun::take_event(Moment now, const RunnerEvent& event) {
 void AttemptRun::note_project_path(bool is_mounted) {
   const JobDescription& job = order_.description;
   const JobLayout& layout = layout_of(job.spec);
-  if (!layout.path_warning.empty() &&
+  if (!layout.path_users.empty() &&
       !(is_mounted && project_.target == ancestor_of(job.spec.folder, layout.project_levels))) {
-    std::vector<std::string> warning = {printable(layout.path_warning)};
+    std::vector<std::string> warning = {printable(layout.path_users)};
     drop_repeated_warnings(order_.job, warning, site_.gpu_warnings);
     std::ranges::move(warning, std::back_inserter(warnings_));
   }

@@ -186,7 +186,10 @@ Result<JobRequest> read_options(const cli::ParsedOptions& given, std::string& fa
   Result<Requirement> wanted = parse_requirement(requirement_text(options));
   if (!wanted.ok()) return std::move(wanted).error();
   job.requirement = std::move(wanted).value();
+  if (options.has("same-path") && options.has("no-same-path"))
+    return Error{Code::invalid, "--same-path cannot be combined with --no-same-path"};
   job.requirement.same_path = options.has("same-path") && job.spec.staging == StagingMode::copy;
+  job.requirement.no_same_path = options.has("no-same-path");
   for (const std::string& name : options.all("integration"))
     if (Status added = add_integration(name, job); !added.ok()) return added.error();
   if (Status image = read_image(options, asked); !image.ok()) return image.error();

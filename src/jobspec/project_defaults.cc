@@ -23,7 +23,8 @@ using OptionRule = std::pair<std::string_view, std::string_view>;
 /// A given option on one side turns off the defaults on the other side.
 constexpr OptionRule exclusive_options[] = {
     {"image", "environment framework integration"},
-    {"no-stage", "stage checkpoint same-path no-project-files"},
+    {"no-stage", "stage checkpoint same-path no-same-path no-project-files"},
+    {"same-path", "no-same-path"},
     {"on", "exclude label"},
     {"local", "peers on exclude label"},
     {"nodes", "array each-line each-file grid grid-file max-failures stdin tty"},

@@ -21,6 +21,8 @@ namespace gpl {
 /// The command ended by itself.
 struct Exited {
   int code = 0;  ///< 0 to 255
+  /// The withheld path that stopped it, in the relative form. Another try would end the same way.
+  Added<std::string> withheld = {};
   friend bool operator==(const Exited&, const Exited&) = default;
 };
 /// A signal ended the command: told apart from an exit with 128+N.

@@ -21,6 +21,12 @@ inline constexpr std::size_t max_parent_levels = 255;
 inline constexpr std::string_view parent_prefix = ".gpl-parent-";
 /// In a checkpoint, a link to the path at which the job saw its project.
 inline constexpr std::string_view former_path_link = ".gpl-former-path";
+/// In a tree, the files that the job sees but must not read. See artifact/withheld_list.h.
+inline constexpr std::string_view withheld_list = ".gpl-withheld";
+/// Whether a stored path is one of these two, which stay at the top of `work`.
+inline bool is_tree_note(std::string_view path) {
+  return path == former_path_link || path == withheld_list;
+}
 
 struct LevelledPath {
   std::size_t level = 0;  ///< the number of leading `..`

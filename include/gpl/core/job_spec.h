@@ -151,15 +151,27 @@ struct StopOptions {
   friend bool operator==(const StopOptions&, const StopOptions&) = default;
 };
 
+/// A link out of the project. It stays only on a machine that has the same target.
+struct OutwardLink {
+  static constexpr std::size_t max_count = 16;
+  std::string name;      ///< a stored path
+  std::string target;    ///< the directory that it leads to, or that holds the file
+  std::string identity;  ///< a probe::DirectoryIdentity of `target`
+  friend bool operator==(const OutwardLink&, const OutwardLink&) = default;
+};
+
 /// Where the job's copy has the project and the submitted directory. See job_paths.h.
 struct JobLayout {
   static constexpr std::size_t max_text_bytes = 4095;  ///< of each string
   /// The submitted directory, relative to the copy: empty parents, the project, its subdirectory.
   std::string directory;
   std::uint32_t project_levels = 0;  ///< how far the project's top lies above that directory
-  /// The copy is mounted at the project's own path where that changes nothing else for the job.
-  bool wants_same_path = false;
-  std::string path_warning = {};  ///< printed by an attempt that runs at another path
+  bool contains_path = false;        ///< a file or an argument has the project's absolute path
+  std::string path_users = {};       ///< which ones, for a message
+  /// A probe::DirectoryIdentity of the project. Any other machine mounts the copy at its path.
+  Added<std::string> identity = {};
+  Added<bool> withholds = {};  ///< the tree has a `withheld_list`
+  Added<std::vector<OutwardLink>> links = {};
   friend bool operator==(const JobLayout&, const JobLayout&) = default;
 };
 

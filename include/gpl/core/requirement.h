@@ -141,6 +141,7 @@ struct Requirement {
   Added<std::uint64_t> guard_id = {};
   /// An actor, a stream or a program's only call in a private queue. It needs no default CPU.
   Added<bool> is_lone_call = {};
+  Added<bool> no_same_path = {};  ///< it gets neither that mount nor an overlay
 
   const Platform* needed_platform() const { return *platform ? platform->get() : built_for->get(); }
   bool reserves_default_cpu() const { return *guard_id == 0 && !*is_lone_call; }

@@ -188,9 +188,9 @@ void notice_project_path(SubmissionRequest& request, const artifact::Selection& 
   if (!is_inside) warning.replace(warning.rfind(". To"), std::string::npos, ". Use relative paths");
   // A warm interpreter cannot have mounts.
   if (spec.calls) return say_once(request.source, {warning}, voice);
-  layout.wants_same_path = is_inside;
+  layout.contains_path = is_inside;
   if (is_inside) layout.directory = request.source.substr(1);
-  if (!voice.is_quiet()) layout.path_warning = std::move(warning);
+  if (!voice.is_quiet()) layout.path_users = std::move(warning);
 }
 
 }  // namespace gpl::client

@@ -107,7 +107,8 @@ using RequirementFields = FieldTable<
     Field<&Requirement::tools, interpreter, session, rerun_merged>,
     Field<&Requirement::shell, interpreter, notification, build>,
     Field<&Requirement::guard_id>,
-    Field<&Requirement::is_lone_call, interpreter>>;
+    Field<&Requirement::is_lone_call, interpreter>,
+    Field<&Requirement::no_same_path, notification, session, rerun>>;
 
 using DescriptionFields = FieldTable<
     Field<&JobDescription::shape, history, rerun>,

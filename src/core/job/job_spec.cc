@@ -126,10 +126,13 @@ Status validate_layout(const JobSpec& spec) {
   const JobLayout* layout = spec.layout->get();
   if (layout == nullptr) return success();
   const std::size_t depth = depth_of(layout->directory);
-  if (std::max(layout->directory.size(), layout->path_warning.size()) > JobLayout::max_text_bytes ||
+  if (std::max(layout->directory.size(), layout->path_users.size()) > JobLayout::max_text_bytes ||
       depth > max_parent_levels)
     return invalid_job("the current directory is nested too deeply: the limit is " +
                        std::to_string(max_parent_levels) + " levels");
+  if (layout->links->size() > OutwardLink::max_count ||
+      !std::ranges::all_of(*layout->links, lies_in_a_folder, &OutwardLink::name))
+    return invalid_job("the links of the job's directory are invalid");
   const bool has_project = spec.folder.starts_with('/') && lies_in_a_folder(spec.folder.substr(1));
   if (spec.staging != StagingMode::copy || !lies_in_a_folder(layout->directory) || !has_project ||
       layout->project_levels >= std::min(depth, depth_of(spec.folder)))

@@ -8,6 +8,8 @@ namespace gpl {
 
 static bool is_to_be_retried(const JobDescription& job, const Outcome& outcome) {
   if (is_success(outcome) || std::holds_alternative<Cancelled>(outcome)) return false;
+  if (const auto* exited = std::get_if<Exited>(&outcome); exited && !exited->withheld->empty())
+    return false;
   return job.retry_on.empty() || std::find(job.retry_on.begin(), job.retry_on.end(),
                                            exit_status(outcome)) != job.retry_on.end();
 }
