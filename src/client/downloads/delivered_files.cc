@@ -16,7 +16,7 @@ namespace gpl::client {
 namespace {
 
 constexpr std::size_t delivered_key_bytes = 8;
-constexpr std::size_t max_delivered_record_bytes = std::size_t{16} << 20U;
+constexpr std::size_t max_delivered_record_bytes = std::size_t{32} << 20U;
 
 std::string download_records() {
   const std::string state = config::user_folders().value_or({}).state;
@@ -29,6 +29,15 @@ std::uint64_t delivered_key(const artifact::Entry& file, const std::string& kind
   for (const std::uint64_t number :
        {file.inode, file.size_bytes, static_cast<std::uint64_t>(file.mtime_ns)})
     append_le(bytes, number, sizeof number);
+  return artifact::quick_sum(bytes);
+}
+
+/// The name is part of the key, because a file system reuses the inodes of deleted directories.
+std::optional<std::uint64_t> task_directory_key(const std::string& path) {
+  struct stat status = {};
+  if (::lstat(path.c_str(), &status) != 0 || !S_ISDIR(status.st_mode)) return std::nullopt;
+  std::string bytes = "T" + path.substr(path.rfind('/') + 1);
+  append_le(bytes, std::uint64_t{status.st_ino}, sizeof(std::uint64_t));
   return artifact::quick_sum(bytes);
 }
 
@@ -55,30 +64,59 @@ void append_delivered_keys(const std::string& keys) {
     (void)std::rename(path.c_str(), (path + ".old").c_str());
 }
 
-void add_delivered_key(std::string& keys, const std::string& path, const std::string& kind) {
+void add_delivered_keys(std::string& keys, const std::string& path,
+                        const std::vector<std::string>& kinds) {
   if (struct stat status{}; ::lstat(path.c_str(), &status) == 0 && S_ISREG(status.st_mode))
-    append_le(keys, delivered_key(artifact::entry_of("", status), kind), delivered_key_bytes);
+    for (const std::string& kind : kinds)
+      append_le(keys, delivered_key(artifact::entry_of("", status), kind), delivered_key_bytes);
 }
 
 }  // namespace
 
+std::string program_of(const JobSpec& spec) {
+  std::string program;
+  for (const std::string& word : spec.command) {
+    if ((word.starts_with('-') && word != "-m") || word.find('}', word.find('{')) != word.npos)
+      break;
+    program += (program.empty() ? "" : " ") + word;
+  }
+  return program;
+}
+
 void record_delivered(const std::string& target, const std::vector<artifact::Entry>& files,
-                      bool are_unfinished) {
+                      bool are_unfinished, const std::string& program) {
+  const std::vector<std::string> kinds = {are_unfinished ? "-" : "", "P" + program};
   std::string keys;
   for (const artifact::Entry& file : files)
-    add_delivered_key(keys, target + "/" + file.path, are_unfinished ? "-" : "");
+    add_delivered_keys(keys, target + "/" + file.path, kinds);
+  append_delivered_keys(keys);
+}
+
+void record_task_directories(const std::vector<std::string>& paths) {
+  std::string keys;
+  for (const std::string& path : paths)
+    if (const auto key = task_directory_key(path)) append_le(keys, *key, delivered_key_bytes);
   append_delivered_keys(keys);
 }
 
 void record_users_data(const std::vector<std::string>& paths) {
   std::string keys;
-  for (const std::string& path : paths) add_delivered_key(keys, path, "U");
+  for (const std::string& path : paths) add_delivered_keys(keys, path, {"U"});
   append_delivered_keys(keys);
 }
 
+bool DeliveredFiles::is_task_directory(const std::string& absolute_path) {
+  const std::optional<std::uint64_t> key = task_directory_key(absolute_path);
+  return key && has_key(*key);
+}
+
 bool DeliveredFiles::has(const artifact::Entry& file, const std::string& kind) {
+  return has_key(delivered_key(file, kind));
+}
+
+bool DeliveredFiles::has_key(std::uint64_t key) {
   if (!keys_) keys_ = read_delivered_keys();
-  return std::ranges::binary_search(*keys_, delivered_key(file, kind));
+  return std::ranges::binary_search(*keys_, key);
 }
 
 }  // namespace gpl::client
