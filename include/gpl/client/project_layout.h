@@ -16,6 +16,11 @@ std::string job_path_of(const std::string& text);
 /// How many levels above the current directory the options of a request reach.
 std::size_t reach_of_files(const SubmissionRequest& request);
 
+/// Decides where each --data appears, and points the command's arguments at it. A local path that
+/// keeps its place is in JobSpec::stage until Submission::take_data. Call this before
+/// `choose_layout`.
+void stage_project_data(SubmissionRequest& request);
+
 /// Sets JobSpec::layout. Call this before files or a lock file are chosen.
 Status choose_layout(SubmissionRequest& request);
 
