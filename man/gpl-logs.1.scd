@@ -44,12 +44,12 @@ room. *gpl logs* uses the copy when the first machine is unreachable or has been
 A machine that is short of disk space deletes its copies of output from reachable
 machines.
 
-If output that no client is following exceeds its limit (see LIMITS in *gpl*(1)) or fills
-the disk, the beginning and the end are kept. A message marks the position and size of the
+If the disk has no room for the output (see LIMITS in *gpl*(1)),
+the beginning and the end are kept. A message marks the position and size of the
 gap. The last 64 KiB of each stream are always kept, unless the disk accepts no writes for
 a minute after the job ends or the file system does not support sparse files.
 
-While *gpl run* or *gpl attach* follows a job, no output is dropped. At the limit the job
+While *gpl run* or *gpl attach* follows a job, it gets all output. At the limit the job
 blocks, as on any pipe. A service's output rotates instead; see LOGS in *gpl-serve*(1).
 
 # MISSING OUTPUT
@@ -61,6 +61,9 @@ names the affected tasks and one of these causes:
   or with *--follow* for a minute after the job has ended.
 - The output was lost with a removed machine, and had no copy.
 - The output was deleted, or cannot be read.
+
+A gap also gives 125, including that of a service's rotated log. A gap before the lines
+that *--tail* or *--since* selects does not count.
 
 For a task that ran more than once, only the last attempt counts. Earlier attempts are
 printed if they are available.

@@ -245,8 +245,7 @@ scripts, TOML files, key files and ignore files:
 In a git repository, git itself reads _.gitignore_, and understands neither UTF-16 nor CR
 line ends.
 
-*gpl* never changes staged files. If the command is a script with CRLF line ends or a
-byte-order mark, *gpl* warns that this breaks it.
+*gpl* never changes staged files, so CRLF line ends break a script as they do elsewhere.
 
 # TABLES
 
@@ -324,12 +323,13 @@ exceptions.
 
 The job's standard output and standard error are copied byte for byte to those of *gpl*. A
 slow reader blocks the job, as on any pipe. If a write fails for a reason other than a
-closed pipe, such as a full disk, the job continues and *gpl* prints a warning. The
-output remains available to *gpl logs*, and an exit code of 0 becomes 125.
+closed pipe, such as a full disk, the job continues and an exit code of 0 becomes 125. The
+output remains available to *gpl logs*. An exit code of 0 also becomes 125 if the printed
+output has a gap; see *gpl-logs*(1).
 
 The messages of *gpl* go to standard error and start with "gpl: ". A successful run prints
-none, except for a list of the output files that were not downloaded. *--quiet* suppresses
-all messages except errors.
+none, except about its output files. *--quiet* suppresses notes and progress, but not errors,
+or warnings about results and security.
 
 *gpl run* forwards a pipe or file on standard input, and consumes only what the job reads. See
 STANDARD INPUT in *gpl-run*(1).
@@ -500,9 +500,9 @@ Paths in a cluster job
 
 ## Output
 
-Stored output that no client is following
-	1 GiB per attempt. Beyond that the middle is dropped; see *gpl-logs*(1). For a service,
-	see LOGS in *gpl-serve*(1).
+Stored output
+	Half of the free disk space for each attempt, or 1 GiB if that is more. Beyond that the
+	middle is dropped; see *gpl-logs*(1). For a service, see LOGS in *gpl-serve*(1).
 
 Line length in tagged output
 	64 KiB for an array task, and 60,000 bytes for a multi-node job. Longer lines are

@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -97,20 +98,38 @@ Status write_skipped(int file, const SkippedOutput& skipped) {
 }
 
 Result<KeptOutput> KeptOutput::make(int folder, std::uint64_t cap_bytes) {
-  assert(cap_bytes >= kept_chunk_bytes);
   KeptOutput output;
-  output.cap_bytes_ = cap_bytes;
+  output.set_cap(cap_bytes);
   if (Status opened = output.open_files(folder); !opened.ok()) return std::move(opened).error();
   output.find_heads();
+  output.cap_bytes_ = std::clamp(output.stored(), output.cap_bytes_, cap_bytes);
   return output;
 }
 
 KeptOutput KeptOutput::make_later(int folder, std::uint64_t cap_bytes) {
-  assert(cap_bytes >= kept_chunk_bytes);
   KeptOutput output;
-  output.cap_bytes_ = cap_bytes;
+  output.set_cap(cap_bytes);
   output.folder_ = folder;
   return output;
+}
+
+void KeptOutput::set_cap(std::uint64_t max_bytes) {
+  assert(max_bytes >= kept_chunk_bytes);
+  max_cap_bytes_ = max_bytes;
+  cap_bytes_ = std::min(max_bytes, first_cap_bytes);
+}
+
+/// One refusal is final, because the output has a gap from then on.
+void KeptOutput::raise_cap() {
+  constexpr std::uint64_t step_bytes = std::uint64_t{16} << 20U;
+  struct statvfs disk;
+  if (::fstatvfs(skipped_file_.get(), &disk) == 0 &&
+      std::uint64_t{disk.f_bavail} * disk.f_frsize > stored() + 2 * step_bytes) {
+    cap_bytes_ = std::min(cap_bytes_ + step_bytes, max_cap_bytes_);
+    return;
+  }
+  max_cap_bytes_ = cap_bytes_;
+  note("the job's output has taken half of the disk's free space. Its middle is not stored");
 }
 
 Status KeptOutput::open_files(int folder) {
@@ -169,7 +188,7 @@ void KeptOutput::follow(bool on, std::uint64_t out_bytes, std::uint64_t err_byte
 
 void KeptOutput::rotate() {
   constexpr std::uint64_t max_rotating_bytes = std::uint64_t{64} << 20U;
-  cap_bytes_ = std::min(cap_bytes_, max_rotating_bytes);
+  set_cap(std::min(cap_bytes_, max_rotating_bytes));
   rotates_ = true;
   patient_ = false;
 }
@@ -317,6 +336,7 @@ std::uint64_t KeptOutput::tail_begin(Stream stream) const {
 
 /// How many bytes may be taken now; makes room where that can be.
 std::uint64_t KeptOutput::room() {
+  if (stored() + kept_chunk_bytes > cap_bytes_ && cap_bytes_ < max_cap_bytes_) raise_cap();
   if (stored() + kept_chunk_bytes > cap_bytes_) {
     if (followed_) {
       drop_delivered(false);

@@ -145,7 +145,13 @@ def test_of_what_nobody_follows_head_and_tail_are_kept_and_the_record_says_so(on
     result = peer.place("logs", str(job))
     seen = [int(line[:7]) for line in result.stdout.splitlines() if len(line) == 1023]
     assert seen[0] == 0 and seen[-1] == 20479 and len(seen) < 20480
-    assert b"of output omitted here" in result.stderr
+    assert result.returncode == 125 and b"of output omitted here" in result.stderr
+    for options in (["--quiet"], ["--timestamps"], ["--tail", "20000"]):
+        result = peer.place("logs", *options, str(job))
+        assert result.returncode == 125 and b"of output omitted here" in result.stderr, options
+    for options in (["--tail", "5"], ["--stderr"]):
+        result = peer.place("logs", *options, str(job))
+        assert (result.returncode, result.stderr) == (0, b""), options
     assert peer.process.poll() is None
     assert "omitted, because" in peer.place("status", str(job)).stdout.decode()
 

@@ -14,7 +14,7 @@ struct KeeperOptions {
   std::string version;                   ///< of gpl
   std::uint32_t generation = 0;          ///< see keeper_files.h
   std::vector<std::string> forward_env;  ///< the configuration's, see EnvironmentSource::forward
-  std::uint64_t output_cap_bytes = std::uint64_t{1} << 30;  ///< of an attempt on disk; >= 64 KiB
+  std::uint64_t output_cap_bytes = UINT64_MAX;  ///< of an attempt on disk; >= 64 KiB
   std::vector<std::string> lock_folders = {"/run/lock", "/tmp"};  ///< see DeviceLedger::open
   /// The input of a job that nobody is attached to ends after so long: who began it, and alone
   /// could give it more, has given up by then.

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -49,11 +50,13 @@ struct OutputMark {
   Instant at;
 };
 
-/// Takes what an attempt writes from its pipes to its files. At most `cap_bytes` of both streams
-/// together are on disk. Is the output followed, then nothing that was not delivered is dropped: at
-/// the cap, or when the disk is full, the pipes are not read, so the job waits as on any pipe. Else
-/// its head (half the cap) and its tail are kept, and what is between is skipped: never the last 64
-/// KiB of a stream.
+/// Copies an attempt's output from its pipes to its files. At most `cap_bytes` of both streams
+/// together are on disk. Beyond 1 GiB, the output also takes at most half of the room that the disk
+/// has for it, so that a runaway job cannot fill the disk.
+///
+/// Followed output is dropped only after its delivery: at the cap, or when the disk is full, the
+/// pipes are not read, so the job waits as on any pipe. Otherwise the head and the tail are kept,
+/// and the middle is skipped, but never the last 64 KiB of a stream.
 class KeptOutput {
  public:
   using Stream = wire::OutputStream;
@@ -117,6 +120,8 @@ class KeptOutput {
   std::optional<std::string> take_note();
 
  private:
+  static constexpr std::uint64_t first_cap_bytes = std::uint64_t{1} << 30U;
+
   struct Kept {
     posix::Fd pipe;
     posix::Fd file;
@@ -135,7 +140,11 @@ class KeptOutput {
   void find_heads();
   std::uint64_t written() const;
   std::uint64_t stored() const;
-  std::uint64_t head_bytes() const { return cap_bytes_ / (rotates_ ? 64 : 2); }
+  std::uint64_t head_bytes() const {
+    return std::min(cap_bytes_, first_cap_bytes) / (rotates_ ? 64 : 2);
+  }
+  void set_cap(std::uint64_t max_bytes);
+  void raise_cap();
   std::uint64_t tail_begin(Stream stream) const;
   std::uint64_t room();
   void drop_delivered(bool head_too);
@@ -169,6 +178,7 @@ class KeptOutput {
   std::optional<Instant> put_at_;  ///< of what `put` is writing
   SkippedOutput skipped_;
   std::uint64_t cap_bytes_ = 0;
+  std::uint64_t max_cap_bytes_ = 0;  ///< `cap_bytes_` rises to this while the disk has room
   bool followed_ = false;
   bool rotates_ = false;
   bool patient_ = true;  ///< a full disk is waited out

@@ -28,7 +28,7 @@ LogWish default_log_wish(const wire::JobSummary& job, std::optional<TaskRange> t
                          bool names_job);
 
 /// Writes jobs' output to this process's own, and says where some of it was left out. Returns 0;
-/// 125 when the rest is missing, which is said; 130 after SIGINT; 141 when the reader has gone. The
+/// 125 if some is missing, which is reported; 130 after SIGINT; 141 when the reader has gone. The
 /// job notices nothing of it. Requires that SIGPIPE is ignored.
 Result<int> read_logs(Session& session, const std::vector<LogWish>& wishes, const Voice& voice);
 

@@ -69,6 +69,8 @@ class JobOutput {
   void finish();
   /// With a `task_folder`: for those of them that have written nothing.
   void add_empty_files(TaskRange tasks);
+  /// Whether some of the selected output was not stored, and is therefore missing.
+  bool has_gap() const { return has_gap_; }
   bool drained() const { return out_.drained() && err_.drained(); }
 
  private:
@@ -114,6 +116,7 @@ class JobOutput {
   std::map<Key, std::uint64_t> received_;
   std::map<Key, std::uint64_t> handed_on_;
   bool may_repeat_ = false;
+  bool has_gap_ = false;
   std::map<std::pair<TaskId, wire::OutputStream>, Shown> shown_;
   std::uint64_t untold_bytes_ = 0;
   std::uint64_t counted_before_ = 0;  ///< bytes that are handed on after all, but were told of

@@ -37,7 +37,7 @@ class LogReading {
           session.loop(), wish.targets, wish.only,
           JobOutput::Told{[this](std::uint64_t bytes) { taken(bytes); },
                           [this](wire::OutputStream, int error) { write_error_ = error; },
-                          [this](std::uint64_t bytes) { voice_.say(skipped_words(bytes)); }});
+                          [this](std::uint64_t bytes) { voice_.complain(skipped_words(bytes)); }});
       if (wish.may_repeat) bytes_->pass_over_repetitions();
     }
     ask();
@@ -49,6 +49,7 @@ class LogReading {
     for (wire::Answer& answer : std::exchange(held_, {})) told(std::move(answer));
   }
   int write_error() const { return lines_ ? lines_->error() : write_error_; }
+  bool has_gap() const { return lines_ ? lines_->has_gap() : bytes_->has_gap(); }
   bool is_over() const { return ended_ && (!bytes_ || bytes_->drained()); }
   const std::optional<Error>& refused() const { return refused_; }
 
@@ -59,8 +60,8 @@ class LogReading {
       follow_.from = lines_ ? lines_->positions() : bytes_->begin_anew();
       return follow_;
     };
-    question_ = session_.ask(
-        anew(), [this](wire::Answer&& answer) { told(std::move(answer)); }, anew);
+    question_ =
+        session_.ask(anew(), [this](wire::Answer&& answer) { told(std::move(answer)); }, anew);
   }
 
   void taken(std::uint64_t bytes) {
@@ -170,6 +171,7 @@ Result<int> read_logs(Session& session, const std::vector<LogWish>& wishes, cons
       voice.complain(refused->message);
       code = 125;
     }
+    if (readings.front().has_gap()) code = 125;
   }
   return code;
 }

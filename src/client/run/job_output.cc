@@ -76,8 +76,9 @@ void JobOutput::take(wire::Output&& output) {
     output.data.erase(0, known);
     at.offset = received;
     count_taken(known);
-  } else if (output.skipped_bytes > 0 && told_.skipped && (!only_ || *only_ == at.stream)) {
-    told_.skipped(output.skipped_bytes);
+  } else if (output.skipped_bytes > 0 && (!only_ || *only_ == at.stream)) {
+    has_gap_ = true;
+    if (told_.skipped) told_.skipped(output.skipped_bytes);
   }
   received = end;
   if (only_ && *only_ != at.stream) {

@@ -3,6 +3,7 @@
 #include <unistd.h>
 #include <algorithm>
 #include <cerrno>
+#include <utility>
 
 #include "gpl/client/job_grid.h"
 #include "gpl/client/job_words.h"
@@ -38,7 +39,10 @@ void LogLines::take(const wire::Output& output) {
   if (is_new) stream.was_cut = output.at.offset > output.skipped_bytes;
   if (output.skipped_bytes > 0) {
     if (!stream.open.empty()) end_line(stream);
-    voice_.say(skipped_words(output.skipped_bytes));
+    if (!wish_.since || output.written_at == Instant() || output.written_at >= *wish_.since)
+      stream.gap_bytes += output.skipped_bytes;
+    stream.lines_before_gap = stream.lines;
+    if (!holds_) report_gap(stream);
   }
   stream.written_at = output.written_at;
   stream.piece = ++pieces_;
@@ -112,7 +116,17 @@ bool LogLines::has_tail() const {
   });
 }
 
+/// A gap before the tail does not count. The first line after a gap is incomplete.
+void LogLines::report_gap(Stream& stream) {
+  const std::uint64_t bytes = std::exchange(stream.gap_bytes, 0);
+  if (bytes == 0 || (holds_ && stream.lines - stream.lines_before_gap > *wish_.tail)) return;
+  has_gap_ = true;
+  if (!sink_) voice_.complain(skipped_words(bytes));
+}
+
 void LogLines::release() {
+  if (holds_)
+    for (auto& [key, stream] : streams_) report_gap(stream);
   holds_ = false;
   for (auto& [task, lines] : lines_) write(lines);
   lines_.clear();

@@ -34,6 +34,8 @@ class LogLines {
   void finish();
   /// The errno value of a write; 0: none has failed.
   int error() const { return error_; }
+  /// Whether output is missing among the lines that were written.
+  bool has_gap() const { return has_gap_; }
 
  private:
   struct Stream {
@@ -42,7 +44,9 @@ class LogLines {
     Instant written_at;
     bool was_cut = false;  ///< at its beginning
     std::size_t lines = 0;
-    std::uint64_t piece = 0;  ///< the number of its last one
+    std::uint64_t piece = 0;      ///< the number of its last one
+    std::uint64_t gap_bytes = 0;  ///< not reported yet
+    std::size_t lines_before_gap = 0;
   };
 
   /// By piece.
@@ -51,6 +55,7 @@ class LogLines {
   void write(HeldLines& lines);
   std::optional<std::string> shown(const Stream& stream) const;
   void end_line(Stream& stream);
+  void report_gap(Stream& stream);
 
   const LogWish& wish_;
   ProgressLine* bar_ = nullptr;
@@ -61,6 +66,7 @@ class LogLines {
   std::map<TaskId, HeldLines> lines_;  ///< all under task 0, unless the tail is per task
   std::uint64_t pieces_ = 0;
   int error_ = 0;
+  bool has_gap_ = false;
 };
 
 }  // namespace gpl::client
