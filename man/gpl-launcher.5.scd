@@ -85,8 +85,7 @@ A short-lived process can escape this. For independent nodes, pass *--launcher p
 	Lightning logs the size of its world before it waits for the other ranks. If the
 	command is Python itself and *--ranks-per-node* is not given, *gpl* then starts the
 	missing ranks. RANK and WORLD_SIZE keep their earlier values in each node's first
-	process, so use the Trainer's. Otherwise *gpl* names the option after 5 seconds, or
-	after 30 if it sees no such log line in a job with several GPUs per node.
+	process, so use the Trainer's. Otherwise *gpl* names the option after 5 seconds.
 
 	A job whose code imports JAX, or that has *--framework jax*, also gets the variables
 	that jax.distributed.initialize() reads. On CPUs, JAX exchanges arrays at the address
@@ -114,7 +113,7 @@ A short-lived process can escape this. For independent nodes, pass *--launcher p
 	and others are rejected. A script that calls deepspeed runs once per rank.
 
 	This launcher and *accelerate* are detected only in jobs with several nodes. A script
-	must call them by name alone; otherwise *gpl* warns when the job ends.
+	must call them by name alone; otherwise an exit code of 0 becomes 125.
 
 *openmpi*, *mpich*
 	mpirun and mpiexec; the implementation is detected, and Intel MPI counts as *mpich*.

@@ -29,8 +29,7 @@ files of the jobs that it depends on, unless you pass *--data* _JOB_:_PATH_. On 
 file system, *--no-stage* runs the script in place, as Slurm does.
 
 After *--*, as in *gpl run -- bash job.sbatch*, a script is an ordinary command. Its
-directives are then ignored with a warning. *gpl* also warns if it reads a Slurm variable that
-the job does not get, and has no default for it.
+directives are then comments, and it lacks most Slurm variables.
 
 # DIRECTIVES
 
@@ -90,12 +89,12 @@ command. *gpl* reports other #SBATCH lines. Short options and abbreviations are 
 	without a worker reserves nothing.
 
 	Without a GPU option, each node gets as many GPUs as every suitable machine has
-	available at submission. *gpl* warns if some have more. *--gres=gpu:0* requests none.
+	available at submission. *--gres=gpu:0* requests none.
 
 *--exclude*, *--nodelist*
 	The machines to avoid, or to choose from: a list such as _n[01-03,7],login_, or a path
 	with a slash to a file that holds one. The expanded names may take 16 KiB. An invalid
-	list is an error. An unknown name in *--exclude* causes a warning. *--on* and a plain run
+	list is an error. *--on* and a plain run
 	override both options.
 
 	*--nodelist* applies only under *gpl-slurm*(1). It must name at least *--nodes*
@@ -173,15 +172,14 @@ SLURM_NTASKS_PER_NODE. See NODE NAMES.
 SLURM_SUBMIT_HOST and SLURM_JOB_USER name the submitter of a batch script. These variables
 repeat its directives, unless *--memory* or *--gpus* overrides them: SLURM_JOB_PARTITION,
 SLURM_JOB_ACCOUNT, SLURM_JOB_QOS, SLURM_MEM_PER_CPU, SLURM_MEM_PER_GPU, SLURM_GPUS,
-SLURM_GPUS_PER_NODE, SLURM_GPUS_PER_TASK and SLURM_CPUS_PER_GPU. *gpl* warns if the script
-uses a Slurm variable that is not on this page.
+SLURM_GPUS_PER_NODE, SLURM_GPUS_PER_TASK and SLURM_CPUS_PER_GPU. Slurm variables that are
+not on this page are unset.
 
 Lightning, JAX, Open MPI and MPICH detect Slurm by the following variables. Under
 *gpl run* and *gpl submit*, they are therefore shell variables that are not exported.
 A shell script, its bash processes and
 the shells that *srun* starts can use them. Other programs and arrays of commands do not
-see them. If a program needs one, pass it as an argument, or export it in the script. The
-job prints a warning if its own Python code reads one that is not exported.
+see them. If a program needs one, pass it as an argument, or export it in the script.
 
 SLURM_JOB_ID, SLURM_JOBID
 	The job number. In an array, the job number times 1,000,000 plus the task number.
@@ -239,16 +237,15 @@ In an MPI step it goes to *mpirun*, which passes USR1 and USR2 on.
 # MODULES AND PYTHON ENVIRONMENTS
 
 A shell continues after a failed *module load*, *conda activate* or activation of a virtual
-environment, and then runs the wrong programs. *gpl* therefore warns of these lines in a job that runs
-in a copy of your directory.
+environment, and then runs the wrong programs. Start the script with *set -e* to stop there.
 
 Under the *sbatch* of *gpl-slurm*(1), the lines work as in Slurm: a bash script inherits
 *module*, and *conda activate* needs conda's shell hook. Under *gpl run* and *gpl submit* in a cluster, the
 script must initialize *module* itself, and the job's copy contains no virtual environment.
 Activate it before you submit, or pass *--environment*.
 
-*gpl* also warns if a script cuts the node list at fixed positions. Under *gpl run* and
-*gpl submit*, it warns if a script on several nodes stores its host name.
+For the name of the first node, use *$(scontrol show hostnames | head -n 1)*. The node list
+has no fixed format, and other nodes may not resolve the output of *hostname*.
 
 # SRUN
 

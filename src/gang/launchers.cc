@@ -386,12 +386,6 @@ void unbind_by_option(const posix::Command& command, Launcher& launcher) {
   launcher.args.insert(launcher.args.begin(), {"--bind-to", "none"});
 }
 
-bool trains_with_lightning(const ProgramScan& program) {
-  return (program.imports("lightning") || program.imports("pytorch_lightning")) &&
-         (program.mentions(".fit(") || program.mentions("LightningCLI") ||
-          program.mentions("Fabric("));
-}
-
 /// With these, a torchrun anywhere in a plain command joins the other nodes. Each process that gpl
 /// starts is one of torchrun's nodes.
 Settings torchrun_settings(const wire::GangPlan& plan, std::uint32_t per_node) {
@@ -508,7 +502,6 @@ Result<NodeWork> work_of(const wire::GangPlan& plan, const wire::in_gang::Go& go
   work.uses_jax = plan.needs_jax || (program.imports("jax") && !program.imports("mpi4py"));
   work.must_be_one_world = *gang.is_one_world && !gang.own && go.sites.size() > 1 &&
                            (work.is_plain || row.names[0] == "torchrun");
-  work.uses_lightning = work.must_be_one_world && work.is_plain && trains_with_lightning(program);
   if (row.is_adapted) work.adapted_launcher = row.names[0];
   if (Status furnished = furnish(folder, work.hosts, per_node); !furnished.ok())
     return furnished.error();

@@ -35,7 +35,6 @@ struct NodeWork {
   bool is_plain = false;           ///< gpl knows of no launcher in the command
   bool must_be_one_world = false;  ///< the job fails if its nodes are seen not to cooperate
   bool uses_jax = false;
-  bool uses_lightning = false;        ///< by its code, in a plain job on several nodes
   std::string adapted_launcher = {};  ///< that gpl stands in for, if any
   std::string directory_link = {};    ///< a shared link, which the node must remove
 };

@@ -37,7 +37,6 @@ using namespace wire::in_gang;
 constexpr Duration ranks_grace = seconds(10);
 constexpr Duration verdict_within = seconds(2);
 constexpr Duration lightning_patience = seconds(5);
-constexpr Duration lightning_silence = seconds(30);
 
 /// All nodes end together, and alike: as the rank did that failed first.
 class Node {
@@ -220,11 +219,6 @@ class Node {
       });
     if (work_->uses_jax && go.sites.size() > 1 && plan_.gpus == 0)
       advise(resolve_own_name_to(go.sites[plan_.node].address, folder_));
-    // Lightning's log may be redirected.
-    if (work_->uses_lightning && plan_.gpus > 1 && plan_.gang.ranks_per_node == 0)
-      advise_later(lightning_silence,
-                   "Lightning has not logged its start. If the job hangs, pass "
-                   "--ranks-per-node with the Trainer's number of devices");
     for (const NodeWork::Process& process : work_->processes) start(process);
   }
 
@@ -241,16 +235,16 @@ class Node {
   /// After a successful run, in which the nodes may not have cooperated.
   void check_cooperation() {
     const std::string marker = folder_ + stand_ins_folder + stand_in_marker;
-    if (!work_->adapted_launcher.empty() && ::access(marker.c_str(), F_OK) != 0)
-      advise("the job did not run " + work_->adapted_launcher +
-             " from gpl's PATH, so each node may have trained its own copy. Call it by its name "
-             "alone, and do not activate an environment in the job");
-    if (has_seen_lightning_) return;
-    if (!has_fitted_ && work_->uses_lightning)  // It may have stopped early, or logged to a file.
-      advise("Lightning did not log a distributed start. Check the Trainer's num_nodes");
-    if (!has_fitted_) return;
-    advise(format_separate_worlds("Lightning has trained without a distributed start",
-                                  std::string("give the Trainer ") + lightning_num_nodes));
+    if (plan_.peers.size() > 1 && !work_->adapted_launcher.empty() &&
+        ::access(marker.c_str(), F_OK) != 0)
+      advise(format_separate_worlds(
+          "the job did not run " + work_->adapted_launcher + " from gpl's PATH",
+          "call it by its name alone, and do not activate an environment in the job"));
+    else if (has_fitted_ && !has_seen_lightning_)
+      advise(format_separate_worlds("Lightning has trained without a distributed start",
+                                    std::string("give the Trainer ") + lightning_num_nodes));
+    else
+      return;
     status_ = W_EXITCODE(125, 0);
   }
 

@@ -58,12 +58,11 @@ void spread_over_nodes(client::Session& session, const JobRequest& request,
   }
 }
 
-/// Requests as many GPUs as possible without ruling out or delaying any machine. Returns whether
-/// no machine has more.
-bool request_common_gpus(client::Session& session, JobDescription& job) {
+/// Requests as many GPUs as possible without ruling out or delaying any machine.
+void request_common_gpus(client::Session& session, JobDescription& job) {
   constexpr int max_gpus = 64;
   const std::optional<Explanation> without = explain_one_node(session, job);
-  if (!without) return true;
+  if (!without) return;
   const auto is_possible = [](const PeerAnswer& peer) { return peer.fits != PeerAnswer::Fits::no; };
   const auto count_of = [](const Explanation& explanation, PeerAnswer::Fits fits) {
     return std::ranges::count(explanation.peers, fits, &PeerAnswer::fits);
@@ -71,18 +70,13 @@ bool request_common_gpus(client::Session& session, JobDescription& job) {
   for (JobDescription larger = job; ++larger.requirement.gpus <= max_gpus;) {
     const std::optional<Explanation> with = explain_one_node(session, larger);
     if (!with) break;
-    if (std::ranges::none_of(with->peers, is_possible)) {
-      job.requirement.gpus = larger.requirement.gpus - 1;
-      return true;
-    }
-    if (count_of(*with, PeerAnswer::Fits::no) > count_of(*without, PeerAnswer::Fits::no) ||
+    if (std::ranges::none_of(with->peers, is_possible) ||
+        count_of(*with, PeerAnswer::Fits::no) > count_of(*without, PeerAnswer::Fits::no) ||
         count_of(*with, PeerAnswer::Fits::yes) < count_of(*without, PeerAnswer::Fits::yes)) {
       job.requirement.gpus = larger.requirement.gpus - 1;
       break;
     }
   }
-  // The loop runs out if no machine's size is known yet, as with a new pool.
-  return false;
 }
 
 }  // namespace
@@ -92,11 +86,7 @@ void size_batch_job(client::Session& session, const JobRequest& request, JobDesc
   if (request.with_nodes) spread_over_nodes(session, request, job, voice);
   const Requirement& needs = job.requirement;
   if (!*needs.is_exclusive || needs.gpus > 0 || request.options.has("gpus")) return;
-  if (!request_common_gpus(session, job))
-    voice.say("warning: --exclusive gives the job " +
-              counted(static_cast<std::uint64_t>(needs.gpus), "GPU") +
-              " on each node, because not every machine has more available. To choose the number, "
-              "add #SBATCH --gpus-per-node");
+  request_common_gpus(session, job);
 }
 
 }  // namespace gpl::jobspec

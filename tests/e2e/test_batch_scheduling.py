@@ -59,7 +59,6 @@ def test_a_followed_job_requeues_itself_with_its_checkpoint_and_secrets(home):
         echo $(cat state/step) $TOKEN $SLURM_RESTART_COUNT $GPL_PEER""")
     done = home("run", "--checkpoint", "state", "job.sbatch")
     assert (done.returncode, done.stdout) == (0, b"saved secret 1 lab2\n"), done.stderr
-    assert b"no peer is named 'lab4' (and 5 more)" in done.stderr
 
 
 def test_a_staged_job_that_loses_its_files_does_not_requeue_forever(home):

@@ -98,10 +98,10 @@ def test_an_exported_password_is_passed_as_a_secret(peer, run):
     assert json.loads(succeed(run, "status", "--json", "1").stdout)["jobs"][0]["secrets"] == ["PGPASSWORD"]
 
 
-def test_a_script_after_the_dashes_is_a_command_with_a_warning(run):
+def test_a_script_after_the_dashes_is_a_command(run):
     script(run, ["--array=1-3"], 'echo "<$SLURM_ARRAY_TASK_ID>"')
     done = succeed(run, "run", "--", "bash", "job.sbatch")
-    assert done.stdout == b"<>\n" and b"#SBATCH lines in job.sbatch are ignored" in done.stderr
+    assert done.stdout == b"<>\n"
 
 
 def test_an_unsupported_option_is_refused_with_its_line(run):
@@ -185,11 +185,11 @@ def test_tasks_in_a_posix_shell_have_the_unexported_variables(run):
     assert lines(succeed(run, "run", "job.sbatch").stdout) == ["1 1 a", "1 1 b", "1 1 c"]
 
 
-def test_a_program_that_reads_an_unexported_variable_gets_advice_that_works(run):
+def test_a_program_gets_a_shell_variable_only_if_the_script_exports_it(run):
     (run.work / "train.py").write_text("import os\nprint(os.environ['SLURM_JOB_ID'])\n")
     script(run, ["-o out"], "echo SLURM_JOB_ID=$SLURM_JOB_ID; python3 train.py $SLURM_NTASKS")
     done = run("run", "job.sbatch")
-    assert done.returncode == 1 and b"add to the script: export SLURM_JOB_ID\n" in (run.work / "out").read_bytes()
+    assert done.returncode == 1 and b"KeyError" in (run.work / "out").read_bytes()
     script(run, ["-o out"], "export SLURM_JOB_ID\nsrun python3 train.py")
     done = succeed(run, "run", "job.sbatch")
     assert done.stdout == b"2\n" and b"warning" not in done.stderr
@@ -257,15 +257,8 @@ def test_srun_writes_the_files_that_it_is_given(run):
     assert [(run.work / name).read_text() for name in ("a.1.0", "e", "b/1-1")] == ["out\n", "err\n", "1\n"]
 
 
-def test_a_sourced_file_gets_its_variables_and_missing_ones_are_named(run):
-    (run.work / "config").write_text("echo $PROJECT $SLURM_MEM_PER_CPU $SLURM_JOB_PARTITION $SLURM_CLUSTER_NAME\n")
+def test_a_sourced_file_gets_its_variables(run):
+    (run.work / "config").write_text("echo $PROJECT $SLURM_MEM_PER_CPU $SLURM_JOB_PARTITION\n")
     script(run, ["--mem-per-cpu=20M -p gpu"], 'source "$SLURM_SUBMIT_DIR/config"')
     done = succeed(run, "run", "job.sbatch", env={"PROJECT": "p"})
-    assert done.stdout == b"p 20 gpu\n" and b"does not set SLURM_CLUSTER_NAME for" in done.stderr
-
-
-@pytest.mark.parametrize("line, warns", [("rm -f job.sbatch", True), ("echo >> all", True),
-                                         ("rm -f absent", False), ("echo >> $SLURM_ARRAY_TASK_ID", False)])
-def test_a_script_that_needs_the_real_directory_gets_a_notice(peer, run, line, warns):
-    done = succeed(run, "run", "--dry-run", script(run, ["--array=1-2"], line))
-    assert (b"its own copy of this directory" in done.stderr) == warns
+    assert done.stdout == b"p 20 gpu\n"

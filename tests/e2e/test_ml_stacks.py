@@ -194,7 +194,7 @@ def test_accelerate_is_told_its_place(laptop):
 def test_a_launcher_in_a_script_is_named(laptop):
     (laptop.work / "train.sh").write_text("accelerate launch t.py\n")
     bypassed = laptop("run", "--nodes", "2", "--launcher", "accelerate", "--", "sh", "-c", "PATH=/bin; true")
-    assert b"each node may have trained its own copy" in bypassed.stderr
+    assert bypassed.returncode == 125 and b"each node runs its own copy" in bypassed.stderr
     assert "--machine_rank=1" in output_of(laptop, "--nodes", "2", "--launcher", "accelerate", "--", "sh", "train.sh")
 
 

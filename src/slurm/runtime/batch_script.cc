@@ -128,11 +128,10 @@ Result<int> be_batch_script(const BatchScript& batch, std::vector<std::string> w
     return posix::io_error("cannot create " + context.folder);
   if (Status prepared = prepare_batch(context, batch, command); !prepared.ok())
     return prepared.error();
-  const std::string warning = is_in_place(command) ? "" : unexported_variable_warning(command);
   if (Status added = add_interpreter(context, std::move(interpreter), command); !added.ok())
     return added.error();
   BatchSignals signals(command, context.folder);
-  return run_with_output_files(command, batch, warning, signals);
+  return run_with_output_files(command, batch, signals);
 }
 
 }  // namespace gpl::slurm

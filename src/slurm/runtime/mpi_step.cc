@@ -11,7 +11,6 @@
 #include "gpl/core/text.h"
 #include "gpl/gang/process_watch.h"
 #include "gpl/gang/program_scan.h"
-#include "gpl/gang/report_line.h"
 #include "gpl/posix/descendants.h"
 #include "gpl/posix/file.h"
 #include "slurm/runtime/batch_signals.h"
@@ -78,16 +77,6 @@ bool is_mpi_program(const posix::Command& command) {
   posix::ToolRun ldd({{"ldd", program.path}, command.environment, command.working_folder});
   return ldd.failure() == 0 && ldd.wait_for_status() == 0 &&
          ldd.out().find("libmpi") != std::string::npos;
-}
-
-bool warn_of_wrapped_mpi(const posix::Command& task) {
-  const gang::ProgramScan scan(task);
-  if (scan.mentions("mpirun") || scan.mentions("mpiexec")) return false;
-  const std::string program = mpi_program_in(scan, task);
-  if (!program.empty())
-    gang::report_line("srun: warning: " + printable(program) +
-                      " uses MPI, but its copies form one world only with --mpi=pmix");
-  return !program.empty();
 }
 
 std::string separate_tasks_warning(pid_t pid) {

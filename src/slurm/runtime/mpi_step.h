@@ -12,10 +12,6 @@ namespace gpl::slurm {
 /// Without Slurm's PMI server, each copy of such a program would run as rank 0 of 1.
 bool is_mpi_program(const posix::Command& command);
 
-/// Warns if the tasks start an MPI program through a script or another program. Returns whether it
-/// did.
-bool warn_of_wrapped_mpi(const posix::Command& task);
-
 /// Returns a warning if this process of a step with several tasks has loaded MPI or JAX, and cannot
 /// find the others. Otherwise returns "".
 std::string separate_tasks_warning(pid_t pid);

@@ -217,7 +217,7 @@ Status redirect_to_task_files(const Step& step, const TaskPlace& place) {
 }
 
 Result<int> run_with_output_files(const posix::Command& command, const BatchScript& batch,
-                                  const std::string& warning, BatchSignals& requests) {
+                                  BatchSignals& requests) {
   std::array<CopiedStream, 2> streams;
   for (std::size_t i = 0; i < streams.size(); ++i) {
     Result<posix::Pipe> pipe = posix::make_pipe();
@@ -240,10 +240,9 @@ Result<int> run_with_output_files(const posix::Command& command, const BatchScri
     return input.error();
   }
   const Result<posix::Fd> fifo = open_signal_fifo(command);
-  if (!fifo.ok()) gang::report_line("warning: --signal will not work: " + fifo.error().message);
-  if (!warning.empty()) {
-    gang::report_line(warning);
-    streams[1].append_to_file("gpl: " + warning + "\n");
+  if (!fifo.ok()) {
+    streams[1].append_to_file("gpl: " + fifo.error().message + "\n");
+    return fifo.error();
   }
   // With two pipes, the order of stdout and stderr lines in a shared file would be lost.
   const bool shares_file = streams[0].path == streams[1].path;
@@ -267,8 +266,8 @@ Result<int> run_with_output_files(const posix::Command& command, const BatchScri
     ::_exit(exec_command(own));
   }
   for (CopiedStream& stream : streams) stream.pipe.write.reset();
-  const int status = copy_until_exit(streams, script, signals.value(),
-                                     fifo.ok() ? fifo.value().get() : -1, requests);
+  const int status =
+      copy_until_exit(streams, script, signals.value(), fifo.value().get(), requests);
   // Under Slurm the script would have seen the error itself, and dependent jobs read these files.
   const bool is_incomplete = std::ranges::any_of(streams, [](const CopiedStream& stream) {
     return !stream.is_standard() && !stream.file.valid();

@@ -28,9 +28,8 @@ Status redirect_to_task_files(const Step& step, const TaskPlace& place);
 /// Runs the command in this process group, so that it receives the job's signals directly. Its
 /// stdout and stderr are passed on, and copied to the files that `batch` names. A file that cannot
 /// be written is reported, and fails only a job that runs in place.
-/// `warning`, unless it is empty, precedes the error output. Returns the command's wait
-/// status.
+/// Returns the command's wait status.
 Result<int> run_with_output_files(const posix::Command& command, const BatchScript& batch,
-                                  const std::string& warning, BatchSignals& requests);
+                                  BatchSignals& requests);
 
 }  // namespace gpl::slurm

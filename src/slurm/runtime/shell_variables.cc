@@ -9,9 +9,7 @@
 #include "gpl/core/job.h"
 #include "gpl/core/shell_tokens.h"
 #include "gpl/core/text.h"
-#include "gpl/gang/program_scan.h"
 #include "gpl/posix/file.h"
-#include "gpl/slurm/syntax/slurm_variables.h"
 #include "slurm/runtime/batch_context.h"
 
 namespace gpl::slurm {
@@ -21,17 +19,6 @@ constexpr std::string_view read_prelude = R"(. "$GPL_PRELUDE"; )";
 
 bool ignores_bash_env(const std::string& program) {
   return std::ranges::count(split("sh dash ksh zsh", ' '), base_name(program)) > 0;
-}
-
-bool is_exported_in(std::string_view shell_code, const std::string& name) {
-  return std::ranges::any_of(split(shell_code, '\n'), [&](std::string_view line) {
-    const std::vector<std::string_view> words = split(line, ' ');
-    const auto found = std::ranges::find(
-        words, name, [](std::string_view word) { return word.substr(0, word.find('=')); });
-    const auto exports = [](std::string_view word) { return word == "export" || word == "env"; };
-    return found != words.end() &&
-           (std::any_of(words.begin(), found, exports) || line.starts_with(name + "="));
-  });
 }
 
 }  // namespace
@@ -97,29 +84,6 @@ void load_prelude_in_task(const std::vector<std::string>& interpreter, posix::Co
   std::vector<std::string> shell(words.begin(), operand);
   words.erase(words.begin(), operand);
   start_with_prelude(std::move(shell), words);
-}
-
-std::string unexported_variable_warning(const posix::Command& script) {
-  // One task of an array is enough.
-  if (variable_of(script, "SLURM_ARRAY_TASK_ID") != variable_of(script, "SLURM_ARRAY_TASK_MIN"))
-    return "";
-  constexpr std::size_t max_script_bytes = std::size_t{4} << 20U;
-  const std::string text =
-      posix::read_file_at(AT_FDCWD, script.argv.front(), max_script_bytes).value_or("");
-  const gang::ProgramScan scan(posix::Command{{text}, {}, script.working_folder});
-  std::vector<std::string> names = unexported_variables(scan.mentions("srun"));
-  std::erase_if(names, [&](const std::string& name) {
-    const bool is_read = scan.mentions('"' + name + '"') || scan.mentions('\'' + name + '\'');
-    return !is_read || !variable_of(script, name).empty() ||
-           is_exported_in(scan.shell_code(), name);
-  });
-  if (names.empty()) return "";
-  const bool is_python =
-      joined(interpreter_of(script.argv.front()), " ").find("python") != std::string::npos;
-  return "warning: this job's Python code reads " + in_words(names) +
-         ", which gpl hides so that frameworks do not assume a real Slurm. " +
-         (is_python ? "Use GPL_JOB_ID, SLURM_NTASKS_PER_NODE or SLURM_JOB_NODELIST instead"
-                    : "If the code needs that, add to the script: export " + joined(names, " "));
 }
 
 }  // namespace gpl::slurm

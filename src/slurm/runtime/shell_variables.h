@@ -26,8 +26,4 @@ void start_with_prelude(std::vector<std::string> interpreter, std::vector<std::s
 /// `interpreter` is that of the task's program.
 void load_prelude_in_task(const std::vector<std::string>& interpreter, posix::Command& task);
 
-/// Returns a warning if Python code of the job reads one of the prelude's variables, or else "".
-/// `script` has the batch script as its first argument.
-std::string unexported_variable_warning(const posix::Command& script);
-
 }  // namespace gpl::slurm

@@ -91,9 +91,6 @@ Result<int> run_srun_step(const std::vector<std::string>& arguments) {
   if (is_in_place(caller)) export_step_variables(caller, step, places.value(), nodes);
   if (step.tasks > 1 && (step.mpi == StepMpi::requested || is_mpi_program(caller)))
     return run_under_mpirun(step, context, places.value(), std::move(caller));
-  // One warning is enough.
-  if (step.tasks > 1 && step.mpi == StepMpi::unspecified && warn_of_wrapped_mpi(caller))
-    step.mpi = StepMpi::none;
   if (step.tasks == 1 && is_in_place(caller)) allow_mpi_singleton(step, caller);
   load_prelude_in_task(interpreter, caller);
   return run_step(step, StepTasks(step, places.value(), context, caller, job.value()),

@@ -80,22 +80,6 @@ std::string with_included_scripts(std::string_view script) {
   return code;
 }
 
-std::vector<std::string> unset_slurm_variables(std::string_view script,
-                                               const std::vector<std::string>& env,
-                                               Dialect dialect) {
-  std::vector<std::string> unset;
-  for (const std::string& name : variables_read_in(script)) {
-    const auto sets_it = [&](const std::string& entry) {
-      return entry.substr(0, entry.find('=')) == name;
-    };
-    if (name.starts_with("SLURM_") && !name.starts_with("SLURM_ARRAY_") &&
-        !is_provided(name, dialect) && std::ranges::none_of(env, sets_it) &&
-        !assigns_variable(script, name))
-      unset.push_back(name);
-  }
-  return unset;
-}
-
 std::vector<std::string> unset_slurm_variables(std::string_view script, const JobDescription& job) {
   VariableNames provided(job.spec.secrets.begin(), job.spec.secrets.end());
   for (const auto& variables : {job.spec.env, slurm_variables(job, "", "", "")})

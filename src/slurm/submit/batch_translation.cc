@@ -15,8 +15,6 @@
 #include "gpl/slurm/syntax/batch_values.h"
 #include "gpl/slurm/syntax/slurm_variables.h"
 #include "slurm/submit/scheduling_directives.h"
-#include "slurm/submit/script_setup.h"
-#include "slurm/submit/site_assumptions.h"
 
 namespace gpl::slurm {
 namespace {
@@ -45,28 +43,6 @@ bool differs_by_task(std::string_view pattern) {
     if (!in.take('%') || in.take('%')) continue;
     in.take_while(is_digit);
     if (in.take('a') || in.take('j') || in.take('J')) return true;
-  }
-  return false;
-}
-
-/// Whether the script removes an existing input, or its tasks append to a fixed relative path.
-bool needs_real_directory(std::string_view script, bool is_array) {
-  const auto is_fixed = [](std::string_view path) {
-    return !path.empty() && !path.starts_with('/') && path.find_first_of("$~") == path.npos;
-  };
-  std::string commands(script);
-  std::ranges::replace(commands, ';', '\n');
-  for (const std::string_view line : split(commands, '\n')) {
-    if (const std::size_t at = line.find(">>");
-        is_array && at != line.npos && is_fixed(trimmed(line.substr(at + 2))))
-      return true;
-    std::vector<std::string_view> words = split(trimmed(line), ' ');
-    std::erase_if(words,
-                  [](std::string_view word) { return word.empty() || word.starts_with('-'); });
-    std::error_code ignored;
-    if (words.size() > 1 && (words[0] == "rm" || words[0] == "mv") && is_fixed(words[1]) &&
-        std::filesystem::exists(words[1], ignored))
-      return true;
   }
   return false;
 }
@@ -119,8 +95,7 @@ class BatchTranslation {
     return success();
   }
 
-  BatchOptions finish(std::string_view text) && {
-    const std::string script = with_included_scripts(text);
+  BatchOptions finish() && {
     settle_variables();
     settle_resources();
     if (dialect_ == Dialect::slurm) export_task_counts();
@@ -132,26 +107,12 @@ class BatchTranslation {
     if (!flags_.has("out") && !flags_.has("no-stage")) options.values["out"] = {"."};
     if (flags_.has("after")) options.values.erase("after");
     options.add(flags_);
-    settle_scheduling(script, result_);
+    settle_scheduling(result_);
     if (options.last("nodes") == "1")
       for (const char* name : {"nodes", "ranks-per-node", "launcher"}) options.values.erase(name);
-    const auto unset = unset_slurm_variables(script, options.all("env"), dialect_);
-    if (!unset.empty())
-      result_.notes.push_back("warning: gpl does not set " + in_words(unset) +
-                              " for this script. To supply a value, pass " +
-                              (dialect_ == Dialect::slurm ? "--export=ALL," : "--env ") +
-                              "NAME=VALUE");
-    for (std::string& warning : setup_warnings(script, !options.has("no-stage")))
-      result_.notes.push_back(std::move(warning));
-    for (std::string& warning : site_warnings(script, result_))
-      result_.notes.push_back(std::move(warning));
     if (!skipped_.empty())
       result_.notes.push_back("skipped #SBATCH options that only apply to a Slurm site: " +
                               joined(skipped_, ", "));
-    if (!options.has("no-stage") && needs_real_directory(script, options.has("array")))
-      result_.notes.emplace_back(
-          "each task runs in its own copy of this directory, so rm and mv leave your files in "
-          "place, and tasks cannot append to one file. On a shared file system, pass --no-stage");
     if (options.has("after") && !options.has("data") && !options.has("no-stage"))
       result_.notes.emplace_back(
           "this job does not see the output files of the jobs that it depends on. To use them, "
@@ -408,7 +369,7 @@ Result<BatchOptions> translate_batch_script(std::string_view text, const std::st
     if (Status read = translation.read(option); !read.ok())
       return Error{Code::invalid,
                    file + ":" + std::to_string(line) + ": #SBATCH: " + read.error().message};
-  BatchOptions result = std::move(translation).finish(text);
+  BatchOptions result = std::move(translation).finish();
   if (const std::vector<std::size_t>& ignored = directives.value().ignored_lines; !ignored.empty())
     result.notes.push_back(
         file + ", " + cli::format_line_numbers(ignored) +
@@ -426,7 +387,7 @@ Result<BatchOptions> translate_in_place(const InPlaceJob& job, std::string& faul
       return read.error();
     }
   }
-  return std::move(translation).finish(job.script);
+  return std::move(translation).finish();
 }
 
 }  // namespace gpl::slurm

@@ -81,15 +81,9 @@ std::optional<Status> read_scheduling_directive(const Option& option, BatchOptio
   return success();
 }
 
-void settle_scheduling(std::string_view script, BatchOptions& result) {
-  const cli::ParsedOptions& options = result.options;
+void settle_scheduling(BatchOptions& result) {
   if (result.batch.requeue.is_default()) result.batch.requeue = RequeuePolicy::allowed;
-  if (options.has("on")) result.hosts = {};
-  if (!options.has("no-stage") && !options.has("checkpoint") &&
-      script.find("scontrol requeue") != script.npos)
-    result.notes.emplace_back(
-        "warning: after 'scontrol requeue', the job starts in a new copy of this directory. To "
-        "keep its files, pass --checkpoint DIR, or --no-stage on a shared file system");
+  if (result.options.has("on")) result.hosts = {};
 }
 
 Status apply_scheduling(const BatchOptions& from, JobDescription& job) {

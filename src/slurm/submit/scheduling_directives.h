@@ -13,7 +13,7 @@ namespace gpl::slurm {
 /// Returns nothing for any other option. `to.batch.is_in_place` must be set already.
 std::optional<Status> read_scheduling_directive(const Option& option, BatchOptions& to);
 
-/// Applies defaults and adds notes, once the options and the flags are merged.
-void settle_scheduling(std::string_view script, BatchOptions& result);
+/// Applies defaults, once the options and the flags are merged.
+void settle_scheduling(BatchOptions& result);
 
 }  // namespace gpl::slurm

@@ -20,11 +20,6 @@ cli::ParsedOptions options_for_export(std::string_view list, const cli::ParsedOp
 /// lines. Follows up to 100 files, and reads the first 64 KiB of each.
 std::string with_included_scripts(std::string_view script);
 
-/// Returns the SLURM_* variables that `script` refers to, and that neither gpl nor `env` sets.
-std::vector<std::string> unset_slurm_variables(std::string_view script,
-                                               const std::vector<std::string>& env,
-                                               Dialect dialect);
-/// Likewise for a script that `job` runs as an ordinary command.
 std::vector<std::string> unset_slurm_variables(std::string_view script, const JobDescription& job);
 
 }  // namespace gpl::slurm

@@ -16,10 +16,6 @@ inline constexpr const char* input_variable = "GPL_BATCH_INPUT";
 /// The conventions of gpl-sbatch(7), or those of gpl-slurm(1): BatchScript::is_in_place.
 enum class Dialect { gpl, slurm };
 
-/// Whether a script can read the variable without giving an option for it.
-bool is_provided(std::string_view name, Dialect dialect);
-/// Returns the variables that only shells see in Dialect::gpl.
-std::vector<std::string> unexported_variables(bool is_under_srun);
 /// Returns the variable that repeats the value of an option of sbatch, or "".
 std::string variable_for_option(std::string_view option);
 

@@ -12,7 +12,6 @@
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
-#include "gpl/probe/directory_identity.h"
 #include "gpl/probe/machine.h"
 #include "gpl/slurm/syntax/batch_directives.h"
 #include "slurm/commands/commands.h"
@@ -125,17 +124,10 @@ Result<int> wait_for_batch_job(client::Session& session, JobId id) {
 
 /// Some tools read both streams through one pipe, and expect only the job ID in it.
 bool is_stderr_read_with_stdout() {
-  struct stat out {};
-  struct stat err {};
+  struct stat out{};
+  struct stat err{};
   return ::fstat(STDOUT_FILENO, &out) == 0 && ::fstat(STDERR_FILENO, &err) == 0 &&
          S_ISFIFO(err.st_mode) && out.st_dev == err.st_dev && out.st_ino == err.st_ino;
-}
-
-void warn_of_local_directory(const JobSpec& spec) {
-  if (!probe::DirectoryIdentity::from_text(*(*spec.batch)->shared_directory).is_remote)
-    report("sbatch: warning", spec.folder +
-                                  " is on this machine's own disk. The job fails to start unless a "
-                                  "worker has mounted it");
 }
 
 int queue_batch_job(slurm::InPlaceJob job) {
@@ -151,8 +143,6 @@ int queue_batch_job(slurm::InPlaceJob job) {
     if (!started.ok())
       return fail("sbatch",
                   name_of_job(id.value()) + " failed to start: " + started.error().message);
-    if (!started.value() && !voice.is_quiet() && session.crosses_network())
-      warn_of_local_directory(submission.job().spec);
     const int printed = is_quiet ? 0
                                  : cli::print((is_parsable ? "" : "Submitted batch job ") +
                                               std::to_string(id.value().value) + "\n");
