@@ -29,8 +29,10 @@ real_uv() {
 }
 
 warn() { printf 'gpl: warning: %s\n' "$*" >&2; }
+fail() { printf 'gpl: %s\n' "$*" >&2; exit 125; }
 
-# Warns if uv would change the environment for these options, once for each project and selection.
+# Fails if uv would change the environment for these options. Passes once for each project and
+# selection.
 check_environment() (
   set -f
   gpl_top=$PWD
@@ -38,12 +40,13 @@ check_environment() (
     case $gpl_top in
       */*) gpl_top=${gpl_top%/*} ;;
       *) [ -z "$1" ] || warn "cannot check that the job has the packages of 'uv run$1' without uv.lock." \
-           "If git ignores it, pass --stage uv.lock"
-         exit ;;
+           "If git ignores it, pass --data uv.lock"
+         exit 0 ;;
     esac
   done
   gpl_mark=${TMPDIR:-/tmp}/.gpl-uv-$(printf %s "$GPL_JOB_ID $gpl_top $1" | cksum | tr ' ' -)
-  mkdir "$gpl_mark" 2>/dev/null || [ ! -e "$gpl_mark" ] || exit
+  [ ! -e "$gpl_mark" ] || exit 0
+  trap '[ $? != 0 ] || mkdir -p "$gpl_mark" 2>/dev/null || :' EXIT
   gpl_remedy="Run 'uv sync$1' before you submit, or start the job's command with 'uv run$1'"
   unset UV_FROZEN UV_LOCKED
   export UV_PROJECT_ENVIRONMENT="$VIRTUAL_ENV" UV_PYTHON="$VIRTUAL_ENV/bin/python" UV_OFFLINE=1
@@ -53,7 +56,7 @@ check_environment() (
     gpl_error=$(printf '%s\n' "${gpl_plan-}" | grep '^error: ') || gpl_error="$GPL_PEER has no usable uv"
     warn "cannot check that the job has the packages of 'uv run$1' ($gpl_error)." \
       "If you ran 'uv sync$1' before submitting, pass --no-sync to 'uv run'"
-    exit
+    exit 0
   }
   # The job's copy of a local package has another path, so only its name or its wheel's counts.
   gpl_lacks=$(printf '%s\n' "$gpl_plan" | awk '
@@ -62,11 +65,11 @@ check_environment() (
     $1 == "-" { installed[key] = 1 }
     $1 == "+" && !(/file:\/\// && installed[key]) && ++count <= 3 { printf "%s%s", (count > 1 ? ", " : ""), $2 }
     END { if (count > 3) printf " and %d more", count - 3 }')
-  [ -z "$gpl_lacks" ] || warn "the job lacks $gpl_lacks, which 'uv run$1' would install. $gpl_remedy"
+  [ -z "$gpl_lacks" ] || fail "the job lacks $gpl_lacks, which 'uv run$1' would install. $gpl_remedy"
   [ -n "$gpl_frozen" ] || case $("$gpl_uv" lock --check --no-build 2>&1) in
     *'existing lockfile'*) ;; # The job lacks the settings with which it was resolved.
     *'needs to be updated'*)
-      warn "uv.lock seems not to match the project's dependencies, so the job gets the old versions. Run 'uv lock'" ;;
+      fail "uv.lock does not match the project's dependencies. Run 'uv lock'" ;;
   esac
 ) </dev/null
 
@@ -116,13 +119,14 @@ run_directly() {
   fi
   # The client has checked a 'uv run' that starts the job's command.
   [ "${_GPL_UV_CHECKED-}" != first ] || export _GPL_UV_CHECKED="$gpl_selection"
-  [ -n "$gpl_no_sync" ] || [ "${_GPL_UV_CHECKED-none}" = "$gpl_selection" ] || check_environment "$gpl_selection"
+  [ -n "$gpl_no_sync" ] || [ "${_GPL_UV_CHECKED-none}" = "$gpl_selection" ] || check_environment "$gpl_selection" ||
+    exit 125
   [ -z "$gpl_adds" ] || { gpl_cause=$gpl_adds; return 1; }
   if [ -n "${UV_ENV_FILE-}" ]; then
     gpl_cause=
     for gpl_file in $UV_ENV_FILE; do [ -e "$gpl_file" ] || gpl_cause="the job has no $gpl_file"; done
     [ -n "$gpl_cause" ] || ! find_uv || return 1
-    warn "UV_ENV_FILE is ignored, because ${gpl_cause:-$GPL_PEER has no uv}. Pass --env-file to gpl"
+    fail "cannot read UV_ENV_FILE, because ${gpl_cause:-$GPL_PEER has no uv}. Pass --env-file to gpl"
   fi
   case :$PATH: in *:"$VIRTUAL_ENV/bin":*) ;; *) PATH=$VIRTUAL_ENV/bin:$PATH ;; esac
   [ -n "$gpl_python" ] || command -v -- "$1" >/dev/null || { printf 'gpl: %s: command not found\n' "$1" >&2; exit 127; }

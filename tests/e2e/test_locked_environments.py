@@ -144,12 +144,19 @@ def test_uv_run_builds_only_if_a_required_package_is_missing_and_uv_can_supply_i
         assert succeeds(laptop, "run", *where, "--", "uv", "run", *show).stdout == "locked\n"
 
 
+def test_uv_run_is_refused_if_neither_the_environment_nor_a_build_has_its_packages(laptop):
+    Venv(laptop.work / ".venv").install("manual", "1")
+    done = laptop("run", "--quiet", "--", "uv", "run", "true", text=True)
+    assert done.returncode == 125 and "lacks thing" in done.stderr and "uv run --no-sync" in done.stderr
+    succeeds(laptop, "run", "--", "uv", "run", "--no-sync", "true")
+
+
 def test_conflicting_extras_that_gpl_cannot_decide_are_named(laptop):
     write_files(laptop.work, {"uv.lock": "conflicts = [[]]\n" + LOCK})
     venv = Venv(laptop.work / ".venv").install("thing", "1").install("plot", "1")
     assert "cannot fully check" in succeeds(laptop, "run", "--", "uv", "run", "--extra", "plots", "true").stderr
     venv.install("thing", "1", tag="cp311-cp311-manylinux_2_99_x86_64")
-    assert "does not get these extras: plots" in succeeds(laptop, "run", "--", "true").stderr
+    assert "will lack the extra plots" in succeeds(laptop, "run", "--", "true").stderr
 
 
 def test_the_compiler_settings_that_a_build_inherits_are_part_of_its_key(gpl):

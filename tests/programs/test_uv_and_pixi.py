@@ -63,7 +63,7 @@ def test_uv_run_after_a_changed_pin(laptop, client):
     assert shell(laptop, f"uv sync && {client} run -- uv run -m kernels 2>&1") == "1\n"
     write_uv_project(laptop, 'dependencies = ["kernels==2"]')
     for options in ("", "--environment uv.lock"):
-        assert "Run 'uv lock'" in shell(laptop, f"{client} run {options} -- uv run -m kernels 2>&1")
+        assert "Run 'uv lock'" in shell(laptop, f"! {client} run {options} -- uv run -m kernels 2>&1")
     assert compare(laptop, f"uv lock && {client} run", "uv run -m kernels") == "2\n"
 
 
@@ -105,7 +105,7 @@ def build_editable(directory, config_settings=None, metadata_directory=None):
 """
 
 
-def test_a_compiled_project_is_built_again_after_an_edit_or_gets_a_warning(laptop):
+def test_a_compiled_project_is_built_again_after_an_edit_or_is_refused(laptop):
     write_uv_project(laptop, """[build-system]
         requires = []
         build-backend = "backend"
@@ -119,10 +119,10 @@ def test_a_compiled_project_is_built_again_after_an_edit_or_gets_a_warning(lapto
     assert shell(laptop, f"{locked} --env OTHER=5 -- uv run -m built") == "225\n"
     assert shell(laptop, "gpl run -- uv run -m built 2>&1") == "22\n"
     write_files(laptop.work, {"src/generated.c": ""})
-    assert "would first build p" in shell(laptop, "gpl run -- uv run -m built 2>&1")
+    assert "would first build p" in shell(laptop, "! gpl run -- uv run -m built 2>&1")
     (laptop.work / "src/generated.c").unlink()
     write_files(laptop.work, {"src/lib.rs": "3"})
-    assert "would first build p" in shell(laptop, "gpl run -- uv run -m built 2>&1")
+    assert "would first build p" in shell(laptop, "! gpl run -- uv run -m built 2>&1")
 
 
 def test_a_project_whose_build_depends_on_the_commit_follows_it(laptop):
@@ -135,7 +135,7 @@ def test_a_project_whose_build_depends_on_the_commit_follows_it(laptop):
         write_files(laptop.work, {"backend.py": BACKEND, "src/lib.rs": text})
         shell(laptop, f"uv lock && {commit}")
         if text == "22":
-            assert "would first build p" in shell(laptop, "gpl run -- uv run -m built 2>&1")
+            assert "would first build p" in shell(laptop, "! gpl run -- uv run -m built 2>&1")
         assert compare(laptop, "gpl run --on lab1 --environment uv.lock", "uv run -m built") == f"{text}\n"
 
 
@@ -186,7 +186,7 @@ def test_uv_run_takes_its_own_options_beside_an_env_file(laptop):
     shell(laptop, "uv sync")
     for option in ("--no-sync", "--active"):
         assert shell(laptop, f"gpl run --env UV_ENV_FILE=settings -- uv run {option} printenv A") == "1\n"
-    assert "the job has no other" in shell(laptop, "gpl run --env UV_ENV_FILE=other -- uv run true 2>&1")
+    assert "the job has no other" in shell(laptop, "! gpl run --env UV_ENV_FILE=other -- uv run true 2>&1")
     assert "cannot check" in shell(laptop, "gpl run -- uv run --env-file settings --native-tls --extra cuda true 2>&1")
     assert "without uv.lock" in shell(laptop, "echo uv.lock > .gplignore; gpl run -- env uv run --extra cuda true 2>&1")
 
@@ -242,18 +242,18 @@ def test_uv_run_in_a_script_or_a_grid_names_the_difference(laptop):
         sources.other.path = "wheels/other-1-py3-none-any.whl"
         """)
     write_files(laptop.work, {"src/p/__init__.py": "", "settings": "A=1",
-                              "job": 'for n in 1 2; do uv run "$@" -m kernels; done'})
+                              "job": 'for n in 1 2; do uv run "$@" -m kernels || exit; done'})
     shell(laptop, "uv sync --extra cpu")
     for options in ("", "--extra cpu", "--no-sync --extra cuda"):
         assert shell(laptop, f"gpl run -- sh job {options} 2>&1") == "1\n1\n"
     for command in ("-- sh job --extra cuda", "--environment uv.lock:cpu -- sh job --extra=cuda",
                     "--grid x=cpu,cuda -- uv run --extra {x} -m kernels", "-- uv run --active --extra cuda true"):
-        assert shell(laptop, f"gpl run {command} 2>&1").count("lacks kernels==2, which") == 1
+        assert shell(laptop, f"! gpl run {command} 2>&1").count("lacks kernels==2, which") == 1
     assert "`typo`" in shell(laptop, "gpl run -- sh job --extra typo 2>&1")
     assert "such as kernels" in shell(laptop, "gpl run -- uv run --exact true 2>&1")
     assert shell(laptop, "gpl run --env UV_ENV_FILE=settings -- uv run printenv A") == "1\n"
-    assert "Run 'uv lock'" in shell(laptop, "sed -i s/other-1/other-2/ pyproject.toml && gpl run -- sh job 2>&1")
-    assert "lacks other" in shell(laptop, "uv lock && gpl run -- sh job 2>&1")
+    assert "Run 'uv lock'" in shell(laptop, "sed -i s/other-1/other-2/ pyproject.toml && ! gpl run -- sh job 2>&1")
+    assert "lacks other" in shell(laptop, "uv lock && ! gpl run -- sh job 2>&1")
 
 
 def test_uv_run_in_a_script_is_silent_without_the_submitters_wheels_or_settings(laptop):

@@ -151,9 +151,8 @@ void choose_python(SubmissionRequest& request, bool runs_here, const Voice& voic
   if (overrides_gfx_target(request.job.spec)) asked.checks_builds = false;
   choose_tools(request, runs_here, voice);
   if (asked.environment == "none" || *asked.image) return asked.environment.clear();
-  if (take_lock_option(request)) return warn_of_stale_project(request, voice);
-  if (asked.environment.empty() && read_pixi_run(request.job.spec.command))
-    warn_of_stale_project(request, voice);
+  if (take_lock_option(request)) return;
+  if (asked.environment.empty()) warn_of_outdated_pixi(request, voice);
   const probe::EnvironmentSearch search = probe::own_environment_search();
   if (!asked.environment.empty()) {
     // These are names, as gpl devices shows them.
@@ -182,7 +181,7 @@ void choose_python(SubmissionRequest& request, bool runs_here, const Voice& voic
   add_project_settings(own, search);
   if (const std::string warning = cpu_only_warning(own.environment);
       asked.gpus > 0 && !names_device_framework(asked) && !warning.empty())
-    voice.say(warning);
+    voice.complain(warning);
 }
 
 /// In place, only a hook on PYTHONPATH keeps later edits of editable installs from the job. Returns
@@ -206,8 +205,8 @@ static bool copy_if_hook_is_bypassed(Session& session, SubmissionRequest& reques
   if (const Result<Explanation> said = ask_peers(session, copied);
       !said.ok() || said.value().verdict == Verdict::never ||
       !can_copy_editable_sources(*request.python)) {
-    voice.say("warning: " + cause +
-              "on this machine the job will see later edits to editable installs" + remedy);
+    voice.complain("warning: " + cause +
+                   "on this machine the job will see later edits to editable installs" + remedy);
     return false;
   }
   voice.say(cause + "the environment is copied to keep later edits from the job" + remedy);
@@ -244,7 +243,11 @@ static Status settle_environment(Session& session, SubmissionRequest& request, c
   // The lock file in the current directory need not be the job's.
   if (request.skips_directory)
     return request.python_is_settled ? success() : settle_own_python(session, request, voice);
-  if (*asked.locked || request.python_is_settled) return settle_lock(request);
+  if (request.python_is_settled) return settle_lock(request);
+  if (*asked.locked) {
+    const Status settled = settle_lock(request);
+    return settled.ok() ? check_lock_is_current(request, voice) : settled;
+  }
   if (Status settled = settle_own_python(session, request, voice); !settled.ok()) return settled;
   if (!asked.python || !request.python) return success();
   const auto accepts = [&](const Requirement& requirement) {
@@ -258,10 +261,10 @@ static Status settle_environment(Session& session, SubmissionRequest& request, c
     if (!said.ok()) return said.error();
     if (for_nodes(said.value(), least_peers(request.job.shape)).verdict == Verdict::never &&
         std::ranges::any_of(said.value().peers, cannot_receive_python))
-      switch_to_lock(request, accepts, voice);
+      if (Status switched = switch_to_lock(request, accepts, voice); !switched.ok())
+        return switched;
   }
-  add_lock_if_incomplete(request, accepts, voice);
-  return success();
+  return add_lock_if_incomplete(request, accepts, voice);
 }
 
 Status settle_python(Session& session, SubmissionRequest& request, const Voice& voice) {

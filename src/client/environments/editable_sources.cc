@@ -149,8 +149,8 @@ void add_python_path(artifact::Selection& selection, JobSpec& spec, const std::s
       if (taken.ok())
         place = copy;
       else
-        voice.say("warning: " + printable(entry) +
-                  " of PYTHONPATH is not copied to the job: " + taken.error().message);
+        voice.complain("warning: " + printable(entry) +
+                       " of PYTHONPATH is not copied to the job: " + taken.error().message);
     }
   }
   if (std::ranges::all_of(places, &std::string::empty)) return;
@@ -190,8 +190,8 @@ Result<bool> add_editable_sources(artifact::Selection& selection, const probe::L
     } else if (const Status taken =
                    add_outside_source(real, python.environment.root, is_ignored, place, added);
                !taken.ok()) {
-      voice.say("warning: on this machine, the job will see later edits to " + printable(source) +
-                ", which cannot be copied: " + taken.error().message);
+      voice.complain("warning: on this machine, the job will see later edits to " +
+                     printable(source) + ", which cannot be copied: " + taken.error().message);
       continue;
     }
     for (const std::string& name : {source, real})

@@ -277,18 +277,16 @@ std::optional<UvProject> read_uv_project(const SubmissionRequest& request) {
                    std::move(recipe.value().lock), locked.options, pinned_python(request, locked)};
 }
 
-void warn_of_stale_lock(const SubmissionRequest& request, const std::string& tool,
+Status check_lock_state(const SubmissionRequest& request, const std::string& tool,
                         probe::LockState state, const Voice& voice) {
-  if (std::ranges::count(request.job.spec.command, "--frozen") > 0) return;
+  if (std::ranges::count(request.job.spec.command, "--frozen") > 0) return success();
   if (state == probe::LockState::needs_build)
     voice.complain(
         "warning: cannot check uv.lock without running the project's build backend, so the job may "
         "get old versions. Run 'uv lock', or use 'uv run --frozen'");
-  else if (state == probe::LockState::stale)
-    voice.complain("warning: " + tool +
-                   ".lock seems not to match the project's dependencies, so the job gets the old "
-                   "versions. Run '" +
-                   tool + " lock'");
+  if (state != probe::LockState::stale) return success();
+  return Error{Code::invalid,
+               tool + ".lock does not match the project's dependencies. Run '" + tool + " lock'"};
 }
 
 std::string format_package_names(const std::vector<std::string>& names) {
@@ -349,53 +347,56 @@ Status settle_lock(SubmissionRequest& request) {
   return validate_locked(requirement);
 }
 
-void warn_of_stale_project(const SubmissionRequest& request, const Voice& voice) {
-  const std::vector<std::string>& command = request.job.spec.command;
-  const LockedEnvironment* named = request.job.requirement.locked->get();
-  const std::optional<PixiRun> run = read_pixi_run(command);
-  if (named != nullptr ? uses_pixi(*named) : run && std::ranges::count(command, "--as-is") == 0) {
-    const auto pixi =
-        named != nullptr
-            ? probe::read_pixi_environment(request.source + "/" + project_prefix(*named),
-                                           pixi_environment_name(*named))
-            : probe::read_pixi_environment(request.source, run->environment);
-    if (!pixi || (named == nullptr && (std::ranges::count(pixi->tasks, command[run->program]) > 0 ||
-                                       ::access((pixi->root + "/bin/python3").c_str(), F_OK) != 0)))
-      return;
-    const probe::PixiState state = probe::ask_pixi(pixi->root);
-    if (state.is_lock_stale) warn_of_stale_lock(request, "pixi", probe::LockState::stale, voice);
-    if (named == nullptr && !state.pending.empty())
-      voice.complain("warning: the pixi environment lacks " + format_package_names(state.pending) +
-                     " from pixi.lock. Run 'pixi install', or pass --environment pixi.lock");
-  } else if (named != nullptr) {
-    if (const auto recipe = attempt::read_recipe(request.source, *named); recipe.ok())
-      warn_of_stale_lock(
-          request, "uv",
-          probe::check_uv_lock(request.source + "/" + project_prefix(*named), recipe.value().lock),
-          voice);
+Status check_lock_is_current(const SubmissionRequest& request, const Voice& voice) {
+  const LockedEnvironment& locked = **request.job.requirement.locked;
+  const std::string project = request.source + "/" + project_prefix(locked);
+  if (uses_pixi(locked)) {
+    const auto pixi = probe::read_pixi_environment(project, pixi_environment_name(locked));
+    if (!pixi || !probe::ask_pixi(pixi->root).is_lock_stale) return success();
+    return check_lock_state(request, "pixi", probe::LockState::stale, voice);
   }
+  const auto recipe = attempt::read_recipe(request.source, locked);
+  if (!recipe.ok()) return success();  // settle_lock reports that
+  return check_lock_state(request, "uv", probe::check_uv_lock(project, recipe.value().lock), voice);
 }
 
-void add_lock_if_incomplete(SubmissionRequest& request, const AcceptsRequirement& accepts,
-                            const Voice& voice) {
+void warn_of_outdated_pixi(const SubmissionRequest& request, const Voice& voice) {
+  const std::vector<std::string>& command = request.job.spec.command;
+  const std::optional<PixiRun> run = read_pixi_run(command);
+  if (!run || std::ranges::count(command, "--as-is") > 0) return;
+  const auto pixi = probe::read_pixi_environment(request.source, run->environment);
+  if (!pixi || std::ranges::count(pixi->tasks, command[run->program]) > 0 ||
+      ::access((pixi->root + "/bin/python3").c_str(), F_OK) != 0)
+    return;
+  const probe::PixiState state = probe::ask_pixi(pixi->root);
+  if (!state.pending.empty() ||
+      (state.is_lock_stale && std::ranges::count(command, "--frozen") == 0))
+    voice.complain("warning: the job gets " + printable(pixi->root) +
+                   " as it is, although pixi would update it. Run 'pixi install'");
+}
+
+Status add_lock_if_incomplete(SubmissionRequest& request, const AcceptsRequirement& accepts,
+                              const Voice& voice) {
   const Requirement& requirement = request.job.requirement;
   if (!request.python || !requirement.python || !*requirement.python->serves_uv ||
       *requirement.locked || !read_uv_run(request.job.spec.command).syncs_project ||
       std::ranges::count(request.job.spec.env, "UV_NO_SYNC", &EnvironmentVariable::name) > 0)
-    return;
+    return success();
   const std::optional<UvProject> project = read_uv_project(request);
-  if (!project) return;
+  if (!project) return success();
   // Both queries spend most of their time reading the lock file.
   auto lock_state =
       std::async([&] { return probe::check_uv_lock(project->directory, project->lock); });
   const LockComparison comparison =
       compare_as_uv_run(*project, *request.python, project_top(request.source),
                         read_uv_run(request.job.spec.command));
-  warn_of_stale_lock(request, "uv", lock_state.get(), voice);
+  if (Status current = check_lock_state(request, "uv", lock_state.get(), voice); !current.ok())
+    return current;
   const std::string own = request.python->environment.name;
   if (!comparison.complaint.empty())
     voice.complain("warning: the job may get other packages than it requests. " +
                    printable(comparison.complaint));
+  const std::string remedy = ". Run 'uv sync --inexact', or use 'uv run --no-sync'";
   if (!comparison.missing.empty()) {
     const std::string cause = own + " lacks " + format_package_names(comparison.missing);
     SubmissionRequest changed = request;
@@ -411,18 +412,18 @@ void add_lock_if_incomplete(SubmissionRequest& request, const AcceptsRequirement
                        ", which 'uv run' would leave unchanged. Run 'uv sync --inexact' to use " +
                        own);
       request = std::move(changed);
-      return;
+      return success();
     }
-    voice.say("warning: " + cause + " from uv.lock. Run 'uv sync' if the job needs that");
+    return Error{Code::invalid, cause + " from uv.lock" + remedy};
   }
-  if (!comparison.outdated_builds.empty())
-    voice.complain("warning: 'uv run' would first build " +
-                   format_package_names(comparison.outdated_builds) + ", but the job gets " + own +
-                   " as it is. Run 'uv sync --inexact'");
+  if (comparison.outdated_builds.empty()) return success();
+  return Error{Code::invalid, "'uv run' would first build " +
+                                  format_package_names(comparison.outdated_builds) +
+                                  ", but the job would get " + own + " as it is" + remedy};
 }
 
-void switch_to_lock(SubmissionRequest& request, const AcceptsRequirement& accepts,
-                    const Voice& voice) {
+Status switch_to_lock(SubmissionRequest& request, const AcceptsRequirement& accepts,
+                      const Voice& voice) {
   const std::filesystem::path root = request.python->environment.root;
   LockedEnvironment locked = unread_lock(find_uv_lock(request));
   LockComparison comparison;
@@ -431,10 +432,11 @@ void switch_to_lock(SubmissionRequest& request, const AcceptsRequirement& accept
     locked.options = {"--environment=" + root.filename().string()};
   } else {
     const std::optional<UvProject> project = read_uv_project(request);
-    if (!project) return;
+    if (!project) return success();
     comparison = compare_with_lock(*project, *request.python);
     // Another environment with other packages has nothing to do with the lock file.
-    if (!*request.job.requirement.python->serves_uv && !comparison.unlisted.empty()) return;
+    if (!*request.job.requirement.python->serves_uv && !comparison.unlisted.empty())
+      return success();
     locked.options = comparison.options;
   }
   SubmissionRequest changed = request;
@@ -444,22 +446,21 @@ void switch_to_lock(SubmissionRequest& request, const AcceptsRequirement& accept
   if (const auto path = (std::filesystem::path(request.source) / program).lexically_normal();
       path.parent_path() == root / "bin")
     program = path.filename();
-  if (!settle_lock(changed).ok() || !accepts(changed.job.requirement)) return;
+  if (!settle_lock(changed).ok() || !accepts(changed.job.requirement)) return success();
+  if (Status current = check_lock_is_current(changed, voice); !current.ok()) return current;
   voice.say("no machine can run " + request.python->environment.name +
             ", so the job's environment is built from " + relative_path(locked.file));
-  warn_of_stale_project(changed, voice);
-  if (!comparison.undecided_extras.empty())
-    voice.say("warning: the job does not get these extras: " +
-              printable(short_list(comparison.undecided_extras)) +
-              ". To choose, pass --environment " + relative_path(locked.file) + ":NAME");
-  if (!comparison.not_kept.empty())
-    voice.say("warning: the job may lack the dependencies of " +
-              format_package_names(comparison.not_kept) +
-              ". To get them, use 'uv run --all-packages'");
-  if (!comparison.unlisted.empty())
-    voice.say("warning: the job will lack " + format_package_names(comparison.unlisted) +
-              ", which uv.lock does not list. See 'uv add'");
+  std::vector<std::string> lacking = comparison.unlisted;
+  for (const std::string& name : comparison.undecided_extras)
+    lacking.push_back("the extra " + name);
+  for (const std::string& name : comparison.not_kept)
+    lacking.push_back("the dependencies of " + name);
+  if (!lacking.empty())
+    voice.complain("warning: the job will lack " + printable(short_list(lacking)) +
+                   ". See 'uv add', 'uv run --all-packages' and --environment " +
+                   relative_path(locked.file) + ":EXTRA");
   request = std::move(changed);
+  return success();
 }
 
 }  // namespace gpl::client

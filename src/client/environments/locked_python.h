@@ -20,21 +20,24 @@ bool take_lock_option(SubmissionRequest& request);
 /// locked environment.
 Status settle_lock(SubmissionRequest& request);
 
-/// Asks uv or pixi whether the lock file that the job relies on matches its manifest. For a `pixi
-/// run` that gpl removes, it also names the packages that pixi would install first.
-void warn_of_stale_project(const SubmissionRequest& request, const Voice& voice);
+/// Fails if uv or pixi finds that the lock file does not match its manifest. Requires a locked
+/// environment.
+Status check_lock_is_current(const SubmissionRequest& request, const Voice& voice);
+
+/// Warns if gpl removes a `pixi run` that would update the environment first.
+void warn_of_outdated_pixi(const SubmissionRequest& request, const Voice& voice);
 
 /// Says whether a machine could run a job with this requirement.
 using AcceptsRequirement = std::function<bool(const Requirement&)>;
 
 /// Under `uv run`, adds uv.lock to a job whose .venv lacks a required package. The job keeps .venv
-/// for a worker that cannot build.
-void add_lock_if_incomplete(SubmissionRequest& request, const AcceptsRequirement& accepts,
-                            const Voice& voice);
+/// for a worker that cannot build. Fails if neither has the packages that `uv run` would install.
+Status add_lock_if_incomplete(SubmissionRequest& request, const AcceptsRequirement& accepts,
+                              const Voice& voice);
 
 /// Replaces the job's own environment, which no machine can run, with the lock file that describes
 /// it. Does nothing if there is none, or if the job would still be refused.
-void switch_to_lock(SubmissionRequest& request, const AcceptsRequirement& accepts,
-                    const Voice& voice);
+Status switch_to_lock(SubmissionRequest& request, const AcceptsRequirement& accepts,
+                      const Voice& voice);
 
 }  // namespace gpl::client

@@ -47,9 +47,9 @@ void add_project_packages(artifact::Selection& selection, const SubmissionReques
   for (const std::string& package : request.locked_packages)
     if (std::ranges::count(job.spec.stage, package) == 0 &&
         !add_project_package(selection, job, package))
-      voice.say("warning: the package in " + printable(package) +
-                " is ignored or too large, so the job may lack its files. Add --stage " +
-                printable(shell_words({package})));
+      voice.complain("warning: the package in " + printable(package) +
+                     " is ignored or too large, so the job may lack its files. Add --data " +
+                     printable(shell_words({package})));
   // Whatever is not added here is copied to a place of its own.
   if (!*job.spec.omits_project_files) {
     if (request.python)

@@ -112,8 +112,8 @@ Result<std::vector<artifact::Entry>> settle_tools(Session& session, SubmissionRe
     return Files();
   const ToolEnvironment& tools = *request.tools;
   const auto do_without = [&](const std::string& cause) {
-    voice.say("warning: the job runs without the environment " +
-              printable(tools.root + ", because " + cause));
+    voice.complain("warning: the job runs without the environment " +
+                   printable(tools.root + ", because " + cause));
     return Files();
   };
   if (::access((tools.root + "/bin").c_str(), F_OK) != 0) return Files();

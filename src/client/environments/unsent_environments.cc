@@ -155,8 +155,8 @@ void warn_of_pathless_activation(const SubmissionRequest& request, const Voice& 
   // A process that submits function calls chooses their environment again and again.
   static std::atomic<bool> has_warned = false;
   if ((spec.calls || spec.staging == StagingMode::none) && activation.contains("BASH_SOURCE") &&
-      !voice.is_quiet() && !has_warned.exchange(true))
-    voice.say(
+      !has_warned.exchange(true))
+    voice.complain(
         "warning: a pixi activation script uses BASH_SOURCE, which is not set for functions or "
         "with --no-stage. Pass the variables that depend on it with --env");
 }

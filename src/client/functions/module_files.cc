@@ -32,11 +32,12 @@ Result<artifact::Selection> select_package(const std::string& path) {
 void warn_of_skipped_package(const std::string& path, const Error& error, const Voice& voice) {
   static std::set<std::string> warned;
   if (!warned.insert(path).second) return;
-  voice.say("warning: the package " + in_quotes(path) + " is not sent to the worker: " +
-            (error.code != Code::too_large
-                 ? error.message
-                 : "it has more than " + format_memory_size(max_package_bytes) + " or " +
-                       counted(max_package_files, "file") + ". Exclude its data in .gplignore"));
+  voice.complain("warning: the package " + in_quotes(path) + " is not sent to the worker: " +
+                 (error.code != Code::too_large
+                      ? error.message
+                      : "it has more than " + format_memory_size(max_package_bytes) + " or " +
+                            counted(max_package_files, "file") +
+                            ". Exclude its data in .gplignore"));
 }
 
 std::vector<artifact::Entry> module_entries(artifact::Selection inside, const std::string& name,
@@ -64,7 +65,7 @@ void add_modules(artifact::Selection& selection, const std::vector<DataWish>& mo
   for (const DataWish& module : modules) {
     std::error_code missing;
     const std::string real = std::filesystem::canonical(module.path, missing);
-    struct stat status {};
+    struct stat status{};
     if (::stat(real.c_str(), &status) != 0 || !(S_ISDIR(status.st_mode) || S_ISREG(status.st_mode)))
       continue;
     Result<artifact::Selection> inside =
