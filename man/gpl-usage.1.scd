@@ -48,7 +48,7 @@ a quota who has the least recent usage.
 With *--since* or *--until*, the hours and BUSY cover that period, and the other columns are
 omitted. They come from daily totals in UTC, which
 outlive the jobs' records. The cluster keeps 50,000 totals, one for each person
-and day of use, and then drops the oldest day. The command warns if the period may include
+and day of use, and then drops the oldest day. The command fails if the period may include
 usage from before the first day on record.
 
 A GPU job's resources are free, and are no longer charged, once its last process is gone. The
@@ -106,7 +106,7 @@ positions are estimates, because the order changes with usage.
 	Usage error.
 
 *125*
-	No peer is reachable.
+	No peer is reachable, or the period is not fully on record.
 
 # EXAMPLES
 

@@ -379,7 +379,7 @@ of these ways that applies:
 Buffers of 64 KiB or more, such as the data of numpy arrays and CPU tensors, are sent out
 of band (pickle protocol 5). The receiver gets a private, writable copy that cannot be
 resized in place. A slice of a tensor is sent without the rest of its storage. A tensor on a
-device that the receiver lacks is loaded onto the CPU, with a warning.
+device that the receiver lacks is loaded onto the CPU.
 
 An argument of 64 KiB or more is written to _/dev/shm_, or to _$TMPDIR_ if that would take
 more than half of the free space. It is identified by its content and uploaded only once.

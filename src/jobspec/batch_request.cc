@@ -108,15 +108,12 @@ Result<JobRequest> read_batch_request(std::span<const cli::OptionRow> table,
         cli::parse_options(table, arguments, cli::OptionPlace::before_words);
     if (!more.ok()) return Error{more.error().code, more.error().message + ". " + advice};
     flags.add(more.value());
-    if (more.value().has("trust-project") && !flags.has("quiet"))
-      warn_once("--trust-project has no effect on the project's defaults after the script's name");
     arguments = std::move(more.value().rest);
   }
   if (!arguments.empty() && arguments.front() == "--") arguments.erase(arguments.begin());
   if (Status read = inline_env_files(flags); !read.ok()) return read.error();
   if (has_more_flags && reads_arguments(text.value()))
-    client::Voice(flags.has("quiet"))
-        .say(given.rest[1] + " is read as an option of gpl. " + advice);
+    warn_once(given.rest[1] + " is read as an option of gpl. " + advice);
   flags.rest = {file};
   flags.rest.insert(flags.rest.end(), arguments.begin(), arguments.end());
   return request_for_script(table, flags, text.value());

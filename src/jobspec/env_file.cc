@@ -6,7 +6,6 @@
 #include "gpl/cli/user_files.h"
 #include "gpl/core/text.h"
 #include "gpl/core/user_text.h"
-#include "gpl/jobspec/input_warnings.h"
 
 namespace gpl::jobspec {
 namespace {
@@ -66,11 +65,8 @@ bool is_broken_windows_path(std::string_view raw, std::string_view value) {
 
 }  // namespace
 
-Result<std::vector<std::string>> parse_env_file(std::string_view text, const std::string& file,
-                                                std::vector<std::string>& warnings) {
+Result<std::vector<std::string>> parse_env_file(std::string_view text, const std::string& file) {
   std::vector<std::string> entries;
-  std::vector<std::size_t> unexpanded;
-  std::vector<std::size_t> paths;
   std::size_t number = 1;
   // Errors never quote a line, which may hold a secret.
   const auto refused = [&](const std::string& why) {
@@ -94,41 +90,32 @@ Result<std::vector<std::string>> parse_env_file(std::string_view text, const std
         return refused(
             "the value contains a NUL byte. If part of the file is UTF-16, save it as UTF-8");
       const std::string_view raw = trimmed(text.substr(start, in.at() - start));
-      if (has_expansion(raw)) unexpanded.push_back(number);
-      if (is_broken_windows_path(raw, value.value())) paths.push_back(number);
+      if (has_expansion(raw))
+        return refused("$NAME and ~ are not expanded. Write the value out, or use single quotes");
+      if (is_broken_windows_path(raw, value.value()))
+        return refused("\\n in double quotes is a line break. Put a Windows path in single quotes");
       number += static_cast<std::size_t>(std::ranges::count(raw, '\n'));
       entry.append("=").append(value.value());
     }
     entries.push_back(std::move(entry));
   }
-  if (!unexpanded.empty())
-    warnings.push_back(file + ", " + cli::format_line_numbers(unexpanded) +
-                       ": $NAME and ~ are not expanded. Write the value out, or use single quotes");
-  if (!paths.empty())
-    warnings.push_back(
-        file + ", " + cli::format_line_numbers(paths) +
-        ": \\n in double quotes is a line break. Put a Windows path in single quotes");
   return entries;
 }
 
-Result<std::vector<std::string>> read_env_file(const std::string& path,
-                                               std::vector<std::string>& warnings) {
+Result<std::vector<std::string>> read_env_file(const std::string& path) {
   constexpr std::size_t max_env_file_bytes = std::size_t{1} << 20U;
   const Result<std::string> text = cli::read_text_file(path, max_env_file_bytes);
   if (!text.ok()) return text.error();
-  return parse_env_file(text.value(), path, warnings);
+  return parse_env_file(text.value(), path);
 }
 
 Status inline_env_files(cli::ParsedOptions& flags) {
   cli::ParsedOptions from_files;
-  std::vector<std::string> warnings;
   for (const std::string& file : flags.all("env-file")) {
-    const Result<std::vector<std::string>> entries =
-        read_env_file(cli::expand_home(file), warnings);
+    const Result<std::vector<std::string>> entries = read_env_file(cli::expand_home(file));
     if (!entries.ok()) return Error{Code::invalid, "--env-file: " + entries.error().message};
     for (const std::string& entry : entries.value()) from_files.values["env"].push_back(entry);
   }
-  if (!flags.has("quiet")) std::ranges::for_each(warnings, warn_once);
   flags.values.erase("env-file");
   from_files.add(flags);
   flags.values = std::move(from_files.values);

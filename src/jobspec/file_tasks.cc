@@ -79,14 +79,7 @@ Status check_placeholders(const cli::ParsedOptions& options, JobRequest& request
         return Error{Code::invalid,
                      "{" + name + "} is replaced only in the command, --env and --out"};
       }
-  if (*job.line_use == LineUse::chunk) {
-    const std::string text = joined(job.spec.command, " ") + joined(options.all("env"), " ");
-    if (!has_placeholder(text, "first") && text.find(grid_variable("first")) == text.npos)
-      request.warnings.emplace_back(
-          "the command does not use {first} and {last}, so it has to read $GPL_GRID_FIRST and "
-          "$GPL_GRID_LAST");
-    return success();
-  }
+  if (*job.line_use == LineUse::chunk) return success();
   for (const std::string& line : lines)
     for (GridValue& value : attempt::line_values(*job.line_use, line))
       table.values.push_back(std::move(value.text));

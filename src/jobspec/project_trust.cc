@@ -120,8 +120,7 @@ class PermissionCheck {
     if (!check_path(setting, setting.value)) return;
     // A pipe cannot be read twice.
     if (std::error_code error; std::filesystem::is_fifo(setting.value, error)) return;
-    std::vector<std::string> warnings;
-    if (const auto entries = read_env_file(setting.value, warnings); entries.ok())
+    if (const auto entries = read_env_file(setting.value); entries.ok())
       for (const std::string& entry : entries.value()) check_variable(setting, entry);
   }
 

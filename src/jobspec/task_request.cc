@@ -35,40 +35,25 @@ Status check_lines(const std::string& file, std::vector<std::string_view>& lines
 Status skip_blank_lines(const std::string& file, const std::vector<std::string_view>& lines,
                         Array& array, JobRequest& asked) {
   std::vector<TaskRange> kept;
-  std::vector<std::size_t> blank;
+  bool has_blank = false;
   for (const TaskRange& range : tasks_among(array, array.tasks)) {
     for (TaskId task = range.first; task <= range.last; ++task.value) {
       if (lines[task.value].empty())
-        blank.push_back(task.value + 1);
+        has_blank = true;
       else if (!kept.empty() && kept.back().last.value + 1 == task.value)
         kept.back().last = task;
       else
         kept.push_back({task, task});
     }
   }
-  if (blank.empty()) return success();
+  if (!has_blank) return success();
   if (kept.empty())
     return Error{Code::invalid,
                  "the lines of " + file + " are blank, so there are no tasks to run"};
   const bool fits = kept.size() <= Array::most_gaps + 1;
   if (fits) array = array_with(std::move(kept), array.limit);
   asked.job.spec.skips_empty_lines = !fits;
-  asked.warnings.push_back("skipped " + counted(blank.size(), "blank line") + " of " + file + " (" +
-                           cli::format_line_numbers(blank) +
-                           "). The other tasks keep their numbers" +
-                           (fits ? "" : ", and the skipped ones count as succeeded"));
   return success();
-}
-
-/// Such spaces are invisible in an editor, but a file name may have them.
-void warn_of_trailing_spaces(const std::string& file, const std::vector<std::string_view>& lines,
-                             JobRequest& asked) {
-  std::vector<std::size_t> numbers;
-  for (std::size_t i = 0; i < lines.size(); ++i)
-    if (lines[i].ends_with(' ')) numbers.push_back(i + 1);
-  if (!numbers.empty())
-    asked.warnings.push_back(file + ", " + cli::format_line_numbers(numbers) +
-                             ": the trailing space is passed as part of the argument");
 }
 
 Status read_line_tasks(const cli::ParsedOptions& options, JobRequest& asked, std::string& faulty) {
@@ -81,7 +66,6 @@ Status read_line_tasks(const cli::ParsedOptions& options, JobRequest& asked, std
   if (!text.ok()) return text.error();
   std::vector<std::string_view> lines = split_lines(text.value());
   if (Status usable = check_lines(file, lines); !usable.ok()) return usable;
-  warn_of_trailing_spaces(file, lines, asked);
   const TaskRange all{TaskId{0}, TaskId{lines.size() - 1}};
   if (options.has("array")) faulty = "array";
   Result<Array> array =

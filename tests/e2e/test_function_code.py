@@ -123,13 +123,14 @@ def test_calls_from_the_worker_processes_of_other_libraries(laptop):  # noqa: F8
             assert subprocess.check_output(worker, input=cloudpickle.dumps(function.remote)) == b"42\\n" """)
 
 
-def test_a_trial_of_an_in_memory_optuna_study_draws_a_warning(laptop):  # noqa: F811
+def test_a_trial_of_an_in_memory_optuna_study_is_refused(laptop):  # noqa: F811
     (laptop.work / "optuna").mkdir()
     (laptop.work / "optuna/__init__.py").touch()
     (laptop.work / "optuna/trial.py").write_text(
         "class InMemoryStorage: pass\nclass Trial:\n    storage = InMemoryStorage()\n")
-    assert "study does not see" in script(laptop, "import optuna.trial", """
-        gpulayer.function(bool).remote(optuna.trial.Trial())""")
+    assert "study would not see" in script(laptop, "import optuna.trial", """
+        try: gpulayer.function(bool).remote(optuna.trial.Trial())
+        except gpulayer.SerializationError as error: print(error, file=__import__("sys").stderr)""")
 
 
 def test_a_function_from_the_prompt_replaces_that_of_the_script_before_it(run):

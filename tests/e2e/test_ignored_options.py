@@ -53,8 +53,3 @@ def test_no_stage_refuses_data_only_if_the_job_would_read_something_else(run, pe
     done = run(*command.split())
     assert done.returncode == 2 and b"which is different" in done.stderr
     assert ignored(run, "run --no-stage --data set -- true") == ["data"]
-
-
-def test_a_map_warns_of_assign_ahead(run, peer):
-    done = run("map", "--assign-ahead", "math:sqrt", input=b"1\n4\n")
-    assert done.returncode == 0 and b"--assign-ahead has no effect" in done.stderr, done.stderr

@@ -40,7 +40,6 @@ def test_every_kind_of_file_is_read_in_every_encoding(peer, run, encode):
         (run.work / name).write_bytes(encode(text))
     done = succeed(run, "run", "job.toml")
     assert sorted(lines(done.stdout)) == ["[0] 1 2 3 é.wav", "[3] 1 2 3 b c"]
-    assert done.stderr.count(b"skipped 2 blank lines of list (lines 2 and 3)") == 1
     key = succeed(run, "key", "show").stdout.decode()
     other = {"XDG_CONFIG_HOME": str(run.home / "config"), "XDG_STATE_HOME": str(run.home / "state")}
     succeed(run, "key", "set", input=encode(key), env=other)
@@ -53,9 +52,9 @@ def test_more_blank_lines_than_an_array_has_gaps_are_skipped_too(peer, run):
     assert sorted(lines(done.stdout)) == sorted(f"[{2 * task}] got x" for task in range(1100))
 
 
-def test_a_trailing_space_is_kept_and_reported(peer, run):
+def test_a_trailing_space_is_kept(peer, run):
     done = succeed(run, "run", "--each-line", "-", "--", "printf", r"<%s>\n", input=b"a \n")
-    assert done.stdout == b"[0] <a >\n" and b"line 1: the trailing space" in done.stderr
+    assert done.stdout == b"[0] <a >\n"
 
 
 def test_map_reads_nan_and_names_broken_lines(run):
@@ -72,11 +71,9 @@ def test_map_reads_nan_and_names_broken_lines(run):
 @pytest.mark.parametrize("words, warning", [
     (["run", "--env", ".env", "--", "true"], "use --env-file"),
     (["run", "--env", "A = 1", "--", "true"], "not a usual variable name"),
-    (["run", "--name", "1", "--", "true"], "as a job ID"),
     (["run", "--", "./crlf.sh"], "Windows (CRLF) line ends"),
     (["call", "builtins:dict", "augment=False"], "write false"),
     (["call", "builtins:str", "{'a': 1}"], "is not valid JSON"),
-    (["run", "--env-file", ".env", "--", "true"], "line 2: \\n in double quotes is a line break"),
     (["run", "--time=90", "--", "true"], "--time-limit 90m"),
     (["submit", "--dependency=afterok:1", "--", "true"], "did you mean --after?"),
     (["run", "crlf.sh"], "gpl run -- ./crlf.sh"),
@@ -88,6 +85,23 @@ def test_a_likely_mistake_is_named(run, words, warning):
     (run.work / "crlf.sh").write_bytes(b"#!/bin/sh\r\ntrue\r\n")
     (run.work / "crlf.sh").chmod(0o755)
     assert warning in run(*words).stderr.decode()
+
+
+@pytest.mark.parametrize("line, cause", [
+    ("B=$HOME/x", b"are not expanded"), ("B=~/x", b"are not expanded"), ('B="C:\\new"', b"is a line break")])
+def test_an_environment_file_is_refused_if_a_value_would_arrive_changed(run, line, cause):
+    (run.work / ".env").write_text(f"A=1\n{line}\n")
+    done = run("run", "--quiet", "--env-file", ".env", "--", "printenv", "B")
+    assert (done.returncode, done.stdout) == (2, b"") and b".env:2: " in done.stderr and cause in done.stderr
+    value = line[2:].strip('"')
+    (run.work / ".env").write_text(f"B='{value}'\n")
+    assert succeed(run, "run", "--env-file", ".env", "--", "printenv", "B").stdout.decode() == value + "\n"
+
+
+def test_a_rerun_refuses_an_option_in_place_of_its_command(run):
+    succeed(run, "run", "--", "true")
+    done = run("rerun", "last", "--", "--lr", "1")
+    assert done.returncode == 2 and b"pass --append" in done.stderr
 
 
 def test_a_job_file_may_use_the_home_directory_and_usual_spellings(run):
@@ -192,7 +206,7 @@ def test_ignore_rules_that_cannot_match_are_named(run):
     assert b".gplignore, lines 2, 4 and 5: " in succeed(run, "run", "--", "true").stderr
 
 
-def test_map_names_pasted_markup_and_trailing_spaces(run):
+def test_map_names_pasted_markup_and_keeps_trailing_spaces(run):
     assert b"lines 1 and 3 (--strict)" in run("map", "--strict", "builtins:len", input=b"```json\n{}\n```\n").stderr
     done = succeed(run, "map", "--strict", "builtins:len", input=b"#tag\nab \n")
-    assert done.stdout == b"4\n3\n" and b"line 2: the trailing space" in done.stderr
+    assert done.stdout == b"4\n3\n"

@@ -124,13 +124,13 @@ def call():
     assert lab[0]("wait", "1").returncode in (0, 130)
 
 
-def test_the_optuna_recipe_records_parameters_and_a_copied_trial_warns(lab):
+def test_the_optuna_recipe_records_parameters_and_a_copied_trial_fails(lab):
     [recipe] = re.findall(r"<!-- stack: optuna -->\n```python\n(.*?)```", (ROOT / "docs/python.md").read_text(), re.S)
     (lab[0].work / "tune.py").write_text(recipe)
     done = lab[0].command(PYTHON, "tune.py", text=True)
-    assert done.returncode == 0 and "'lr':" in done.stdout and "does not see" not in done.stderr, done.stderr
+    assert done.returncode == 0 and "'lr':" in done.stdout and "would not see" not in done.stderr, done.stderr
     for storage in ("None", "'sqlite:///study.db'"):
-        assert "study does not see" in script(lab[0], """
+        assert "study would not see" in script(lab[0], """
             import optuna
             @gpulayer.function
             def objective(trial): return trial.suggest_float("x", 0, 1)

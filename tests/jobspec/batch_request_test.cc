@@ -91,16 +91,13 @@ TEST_CASE("an option that would change the meaning is refused with its line") {
 }
 
 TEST_CASE("an environment file has comments, quotes and export") {
-  Strings warnings;
   CHECK(parse_env_file("# c\n\nA=1 # one\nexport B = two words\nC='$x # y'\nD=\"a\\n\\\"b\nc\"\n"
                        "E=\nF=a#b\nG\nH=\"C:\\data\"",
-                       ".env", warnings)
+                       ".env")
             .value() ==
         Strings{"A=1", "B=two words", "C=$x # y", "D=a\n\"b\nc", "E=", "F=a#b", "G", "H=C:\\data"});
-  CHECK(warnings.empty());
-  CHECK(parse_env_file("A=${HOME}/x\n", ".env", warnings).ok());
-  CHECK(warnings.size() == 1);
-  CHECK(parse_env_file("A=\"1\n2\"\nB: 2\n", ".env", warnings).error().message ==
+  CHECK(!parse_env_file("A=${HOME}/x\n", ".env").ok());
+  CHECK(parse_env_file("A=\"1\n2\"\nB: 2\n", ".env").error().message ==
         ".env:3: expected NAME=VALUE");
 }
 

@@ -66,18 +66,17 @@ std::string format_reservation(const wire::PeerSummary& peer, const AccessRule& 
          (rule.device.empty() ? "" : " " + rule.device) + " " + format_rule(shown, now);
 }
 
-Status warn_of_unknown_people(Call& call, const AccessRule& rule) {
+/// Best effort: the reservation exists already.
+void warn_of_unknown_people(Call& call, const AccessRule& rule) {
   const auto usage = call.session->ask_for<wire::UsageReport>(wire::AskUsage{});
-  if (!usage.ok()) return usage.error();
   const auto members = call.session->ask_for<wire::Members>(wire::AskMembers{});
-  if (!members.ok()) return members.error();
+  if (!usage.ok() || !members.ok()) return;
   for (const std::string& name : rule.people)
     if (std::ranges::count(usage.value().people, name, &wire::PersonUsage::person) == 0 &&
         std::ranges::count(members.value().roster.members, name, &MemberRecord::name) == 0)
-      call.voice.say(
+      call.voice.complain(
           in_quotes(name) +
           " is not a member and has not run any jobs yet. Check the name in 'gpl usage'");
-  return success();
 }
 
 void say_effect(const AccessRule& rule, const wire::PeerSummary& peer, const client::Voice& voice) {
@@ -132,8 +131,7 @@ int reserve_peer(Call& call, const std::string& gpu) {
     call.voice.say("added " + format_reservation(after.value(), each));
     say_effect(each, after.value(), call.voice);
   }
-  if (const Status checked = warn_of_unknown_people(call, rule.value()); !checked.ok())
-    complain("warning: cannot check the names: " + checked.error().message);
+  warn_of_unknown_people(call, rule.value());
   return 0;
 }
 

@@ -49,8 +49,8 @@ int ask_each(Call& call, const char* command,
 int hold(Call& call) {
   for (const client::ChosenJob& chosen : call.jobs)
     if (chosen.job.status.state == JobState::starting)
-      call.voice.say("note: " + name_of_job(chosen.job.id) +
-                     " is already assigned to a machine, and may start despite the hold");
+      call.voice.complain(name_of_job(chosen.job.id) +
+                          " is already assigned to a machine, and may start despite the hold");
   return ask_each(call, "hold",
                   [&](JobId job) { return wire::HoldJob{job, call.options.has("lock")}; });
 }

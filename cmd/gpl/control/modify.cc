@@ -1,6 +1,5 @@
 #include "commands.h"
 #include "gpl/core/text.h"
-#include "gpl/jobspec/input_warnings.h"
 #include "gpl/jobspec/service_request.h"
 
 namespace gpl::cmd {
@@ -124,7 +123,6 @@ int modify(Call& call) {
   if (Status whole = require_whole_jobs("modify", call.jobs); !whole.ok())
     return usage_error("modify", whole.error().message);
   const JobChange change = change_of(call.options).value();
-  if (change.name && !call.voice.is_quiet()) jobspec::warn_of_job_name(*change.name);
   const bool changes_gpus = *change.gpus || *change.gpu_memory_bytes;
   if ((adds_time(call.options) || changes_gpus) && !call.jobs.empty()) {
     auto close =

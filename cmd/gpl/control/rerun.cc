@@ -164,8 +164,9 @@ int rerun(Call& call) {
   if (call.options.has("append") && call.command.empty())
     return usage_error("rerun", "--append needs arguments after --");
   if (!call.options.has("append") && !call.command.empty() && call.command.front().starts_with('-'))
-    call.voice.complain("warning: " + in_quotes(call.command.front()) +
-                        " replaces the whole command. To add arguments, pass --append");
+    return usage_error("rerun", in_quotes(call.command.front()) +
+                                    " would replace the whole command. To add arguments, pass "
+                                    "--append");
   const jobspec::RerunFilter filter{call.options.has("failed"), call.options.has("missing")};
   if (filter.failed || filter.missing) {
     auto selected = jobspec::select_for_rerun(*call.session, call.jobs, filter, call.voice);

@@ -259,7 +259,7 @@ int do_data(Call& call) {
   if (!said.ok()) return complain_of_answer(said.error(), *call.session);
   const std::vector<KeptSet> sets = kept_sets(said.value());
   if (words.size() < 2) {
-    for (const std::string& problem : said.value().problems) call.voice.say(problem);
+    for (const std::string& problem : said.value().problems) call.voice.complain(problem);
     return list_data(sets, *said.value().usage, call);
   }
   int code = 0;

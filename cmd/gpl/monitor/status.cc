@@ -170,7 +170,7 @@ int show_cluster(client::Session& session, const ParsedOptions& options) {
   Result<wire::ClusterStatus> status = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
   if (!status.ok()) return complain_of_answer(status.error(), session);
   if (*status.value().was_restored)
-    session.voice().say(std::string("warning: ") + peer::restore_warning);
+    session.voice().complain(std::string("warning: ") + peer::restore_warning);
   if (*status.value().is_incomplete && (options.has("json") || options.has("quiet")))
     return complain_of(unknown_queue_error(), 1);
   if (options.has("json")) return print(views::cluster_json(status.value()));

@@ -154,8 +154,6 @@ int make_calls(Call& call, const char* form, std::vector<std::string> arguments,
   Result<client::SubmissionRequest> request =
       jobspec::function_request(call.options, around.value());
   if (!request.ok()) return complain_of(request.error(), exit_failed);
-  if (arguments.size() > 1 && call.options.has("assign-ahead"))
-    call.voice.say("warning: --assign-ahead has no effect on a map, which runs as an array");
   JobSpec spec = request.value().job.spec;
   spec.calls.emplace();
   std::string hint;
@@ -197,11 +195,12 @@ void warn_of_string_argument(std::string_view word, const client::Voice& voice) 
   if (equals != word.npos && is_variable_name(word.substr(0, equals)))
     word.remove_prefix(equals + 1);
   if (word == "True" || word == "False" || word == "None")
-    voice.say("warning: " + std::string(word) +
-              " is passed as a string. Arguments are JSON, so write " +
-              (word == "None" ? "null" : to_lower(word)));
+    voice.complain("warning: " + std::string(word) +
+                   " is passed as a string. Arguments are JSON, so write " +
+                   (word == "None" ? "null" : to_lower(word)));
   else if (jobspec::is_broken_json(word))
-    voice.say("warning: " + in_quotes(word) + " is not valid JSON, so it is passed as a string");
+    voice.complain("warning: " + in_quotes(word) +
+                   " is not valid JSON, so it is passed as a string");
 }
 
 int call_function(Call& call) {
@@ -294,7 +293,6 @@ Result<MapInput> read_map_input(const Call& call) {
   std::vector<std::size_t> broken;
   const bool has_records =
       text.value().starts_with('{') || text.value().find("\n{") != std::string::npos;
-  std::vector<std::size_t> padded;
   std::size_t number = 0;
   for (const std::string_view line : split_lines(text.value())) {
     (is_blank_line(line) ? blank : input.line_numbers).push_back(++number);
@@ -302,21 +300,16 @@ Result<MapInput> read_map_input(const Call& call) {
     const bool is_markup =
         line.starts_with("```") || line.starts_with("//") || line.starts_with('#');
     if (jobspec::is_broken_json(line) || (has_records && is_markup)) broken.push_back(number);
-    if (!has_records && line.ends_with(' ') && !is_blank_line(line) && !Json::accept(line))
-      padded.push_back(number);
   }
-  if (!padded.empty())
-    call.voice.say("warning: " + cli::format_line_numbers(padded) +
-                   ": the trailing space is passed as part of the argument");
   if (!broken.empty() && call.options.has("strict"))
     return Error{Code::invalid,
                  "invalid JSON in " + cli::format_line_numbers(broken) + " (--strict)"};
   if (!broken.empty())
-    call.voice.say("warning: invalid JSON in " + cli::format_line_numbers(broken) +
-                   " is passed as a string. To refuse such input, pass --strict");
+    call.voice.complain("warning: invalid JSON in " + cli::format_line_numbers(broken) +
+                        " is passed as a string. To refuse such input, pass --strict");
   if (!blank.empty())
-    call.voice.say("warning: skipped " + counted(blank.size(), "blank line") + " (" +
-                   cli::format_line_numbers(blank) + ")");
+    call.voice.complain("warning: skipped " + counted(blank.size(), "blank line") + " (" +
+                        cli::format_line_numbers(blank) + ")");
   return input;
 }
 

@@ -78,9 +78,8 @@ int do_invite(Call& call) {
       startup::request_ticket(*call.session, invite, call.voice);
   if (!ticket.ok()) return complain_of_answer(ticket.error(), *call.session);
   const auto members = call.session->ask_for<wire::Members>(wire::AskMembers{});
-  if (!members.ok())
-    complain("warning: cannot check for a former member of this name: " + members.error().message);
-  else if (invite.role != MemberRole::worker && is_former_person(members.value(), invite.name))
+  if (!members.ok()) return complain_of_answer(members.error(), *call.session);
+  if (invite.role != MemberRole::worker && is_former_person(members.value(), invite.name))
     complain(
         "warning: a former member was named " + invite.name +
         ". Whoever uses this ticket inherits that member's jobs, logs, files, homes, quota and "
@@ -93,10 +92,11 @@ int do_invite(Call& call) {
                      : "send " + invite.name + " this single-use ticket (valid for " + validity +
                            "); " + invite.name + " pastes it into 'gpl join'");
   if ((invite.role == MemberRole::user || invite.role == MemberRole::admin) &&
-      !call.voice.is_quiet() && startup::may_be_peer_of_own_account(*call.session))
-    call.voice.say("warning: the jobs of " + invite.name +
-                   " will run in your account wherever you have started a worker, and can read and "
-                   "change your files there. The system worker prevents that: see gpl-worker(1)");
+      startup::may_be_peer_of_own_account(*call.session))
+    call.voice.complain(
+        "warning: the jobs of " + invite.name +
+        " will run in your account wherever you have started a worker, and can read and "
+        "change your files there. The system worker prevents that: see gpl-worker(1)");
   return print(ticket.value().text() + "\n");
 }
 

@@ -53,7 +53,7 @@ std::string format_busy_part(const GpuTime& time) {
 }
 
 std::string format_current_use(const wire::PersonUsage& usage,
-                               std::uint64_t ResourceAmounts::*resource) {
+                               std::uint64_t ResourceAmounts::* resource) {
   const auto format = [&](const ResourceAmounts& amounts) {
     const std::uint64_t value = amounts.*resource;
     return resource == &ResourceAmounts::memory_bytes && value > 0 ? format_memory_size(value)
@@ -138,8 +138,9 @@ int run_usage(Call& call) {
   if (!report.ok()) return complain_of_answer(report.error(), *call.session);
   const std::vector<wire::PersonUsage>& people = report.value().people;
   if (const std::optional<Day>& first = *report.value().first_day)
-    complain("warning: the daily totals are complete only after " + format_day(*first) +
-             ". Earlier usage is missing from this report");
+    return complain_of({Code::not_found, "the daily totals are complete only after " +
+                                             format_day(*first) + ". Pass a later --since"},
+                       exit_failed);
   if (call.options.has("csv")) return print(format_usage_csv(people));
   if (call.options.has("json")) {
     Json json = views::usage_report_json(report.value());

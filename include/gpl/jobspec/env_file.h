@@ -10,15 +10,14 @@
 namespace gpl::jobspec {
 
 /// Parses decoded text in the .env format of gpl-run(1) into arguments of --env: NAME=VALUE, or
-/// NAME alone. Errors and warnings start with `file` and the line number.
-Result<std::vector<std::string>> parse_env_file(std::string_view text, const std::string& file,
-                                                std::vector<std::string>& warnings);
+/// NAME alone. Errors start with `file` and the line number.
+Result<std::vector<std::string>> parse_env_file(std::string_view text, const std::string& file);
 
-Result<std::vector<std::string>> read_env_file(const std::string& path,
-                                               std::vector<std::string>& warnings);
+Result<std::vector<std::string>> read_env_file(const std::string& path);
+inline auto read_env_file(const std::string& path, auto&) { return read_env_file(path); }
 
 /// Turns --env-file into --env, so that it too overrides the variables of a job file or a batch
-/// script. Prints the files' warnings.
+/// script.
 Status inline_env_files(cli::ParsedOptions& flags);
 
 }  // namespace gpl::jobspec

@@ -10,7 +10,6 @@ import operator
 import os
 import pickle
 import sys
-import warnings
 from typing import Any, Callable, Dict, Iterator, Mapping, NoReturn, Sequence, Union
 
 from . import _pickling, _segments, _values
@@ -24,14 +23,14 @@ _MAX_REPEATED_BYTES = 4 << 10  # A larger constant of a map gets a file.
 _MAX_STORED_INPUTS = 100  # of one job
 
 
-def _warn_of_trial(trial: Any) -> None:
+def _refuse_local_trial(trial: Any) -> None:
     storage = getattr(trial.storage, "_backend", trial.storage)
     backend = type(getattr(trial.storage, "_backend", None)).__name__
     is_local = str(getattr(storage, "url", "")).startswith("sqlite") or backend.startswith("JournalFile")
     if is_local or type(storage).__name__ == "InMemoryStorage":
-        warnings.warn("a remote call gets a copy of the Optuna trial, so the study does not see the parameters that it "
-                      "suggests. Call trial.suggest_*() in a local objective and pass the values: "
-                      "`def objective(trial): return train.remote(trial.suggest_float(...))`", stacklevel=2)
+        raise SerializationError("a remote call would get a copy of the Optuna trial, so the study would not see the "
+                                 "parameters that it suggests. Call trial.suggest_*() in a local objective and pass "
+                                 "the values: `def objective(trial): return train.remote(trial.suggest_float(...))`")
 
 
 def _raise(error: BaseException) -> NoReturn:
@@ -106,7 +105,7 @@ class Writer:
                 self.futures.append(thing)
             return _value_of_future, (self._positions[id(thing)],)
         if type(thing).__name__ == "Trial" and type(thing).__module__.startswith("optuna."):
-            _warn_of_trial(thing)
+            _refuse_local_trial(thing)
         return NotImplemented
 
     def _part(self, value: Any, what: str, has_company: bool = False) -> tuple[Part, Mapping[int, Any]]:

@@ -3,7 +3,6 @@
 import io
 import pathlib
 import subprocess
-import warnings
 from typing import TYPE_CHECKING, Any
 
 from ._commands import run
@@ -46,6 +45,4 @@ def _load_storage(data: bytes) -> Any:
     try:
         return torch.storage._load_from_bytes(data)
     except RuntimeError:
-        storage = torch.load(io.BytesIO(data), map_location="cpu", weights_only=False)
-        warnings.warn("a tensor was loaded onto the CPU because this machine does not have its device", stacklevel=2)
-        return storage
+        return torch.load(io.BytesIO(data), map_location="cpu", weights_only=False)
