@@ -235,7 +235,7 @@ int do_peers(Call& call) {
                   " will be removed when the leases of its jobs have expired. Jobs with --on-loss "
                   "retry then restart on another peer");
   if (options.rest.front() == "recover")
-    call.voice.say(
+    call.voice.complain(
         (call.session->ssh() ? call.session->ssh()->address().host : "this machine") +
         " is now the leader, using its own copy of the queue. If that copy was out of "
         "date, some jobs will run again. Other peers rejoin when they return. Remove those that "

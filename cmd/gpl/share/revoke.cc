@@ -79,16 +79,17 @@ int do_revoke(Call& call) {
   if (!members.active_jobs.empty()) {
     std::string list;
     for (const JobId job : members.active_jobs) list += " " + std::to_string(job.value);
-    call.voice.say(name + " still has queued or running jobs. To end " +
-                   (members.active_jobs.size() < wire::Members::max_jobs ? "them" : "the oldest") +
-                   ", run: gpl cancel" + list);
+    call.voice.complain(
+        name + " still has queued or running jobs. To end " +
+        (members.active_jobs.size() < wire::Members::max_jobs ? "them" : "the oldest") +
+        ", run: gpl cancel" + list);
   }
   if (!members.unreachable.empty())
     complain("warning: unreachable peers learn of this only when they reconnect: " +
              short_list(members.unreachable, "see gpl peers"));
   if (const auto* socket = std::get_if<std::string>(&call.session->peer_place());
       socket != nullptr && *socket == config::system_socket)
-    call.voice.say(
+    call.voice.complain(
         "a login on a machine with the system worker can submit jobs without being a "
         "member. If " +
         name + " has one, lock it as well");
