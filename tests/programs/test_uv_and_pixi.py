@@ -332,6 +332,19 @@ def test_pixi_with_needs_and_with_a_rerun_after_a_changed_pin(laptop, tmp_path):
     assert "pixi would update it" in shell(laptop, f"gpl rerun {job} 2>&1 && gpl wait last")
 
 
+def test_an_outdated_python_environment_is_left_to_the_workers_pixi(laptop, tmp_path):
+    write_channel(tmp_path)
+    write_files(laptop.work, {"pixi.toml": f"""dependencies.solver = "==1"
+        activation.env.TOOLS = "/dev/null"
+        [workspace]
+        channels = ["file://{tmp_path}"]
+        platforms = ["{SUBDIR}"]
+        conda-pypi-map = {{}}"""})
+    shell(laptop, "pixi install && sed -i s/==1/==2/ pixi.toml && pixi lock")
+    (laptop.work / ".pixi/envs/default/bin/python3").symlink_to("/usr/bin/python3")
+    assert compare(laptop, "gpl run", "pixi run solver")[0] == "2"
+
+
 @pytest.mark.parametrize("client", CLIENTS)
 def test_pixi_run_with_conflicting_environments(laptop, tmp_path, client):
     write_channel(tmp_path)

@@ -152,7 +152,8 @@ void choose_python(SubmissionRequest& request, bool runs_here, const Voice& voic
   choose_tools(request, runs_here, voice);
   if (asked.environment == "none" || *asked.image) return asked.environment.clear();
   if (take_lock_option(request)) return;
-  if (asked.environment.empty()) warn_of_outdated_pixi(request, voice);
+  // The worker's pixi then installs the environment.
+  if (asked.environment.empty() && would_pixi_update(request)) return;
   const probe::EnvironmentSearch search = probe::own_environment_search();
   if (!asked.environment.empty()) {
     // These are names, as gpl devices shows them.

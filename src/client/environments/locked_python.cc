@@ -360,19 +360,17 @@ Status check_lock_is_current(const SubmissionRequest& request, const Voice& voic
   return check_lock_state(request, "uv", probe::check_uv_lock(project, recipe.value().lock), voice);
 }
 
-void warn_of_outdated_pixi(const SubmissionRequest& request, const Voice& voice) {
+bool would_pixi_update(const SubmissionRequest& request) {
   const std::vector<std::string>& command = request.job.spec.command;
   const std::optional<PixiRun> run = read_pixi_run(command);
-  if (!run || std::ranges::count(command, "--as-is") > 0) return;
+  if (!run || std::ranges::count(command, "--as-is") > 0) return false;
   const auto pixi = probe::read_pixi_environment(request.source, run->environment);
   if (!pixi || std::ranges::count(pixi->tasks, command[run->program]) > 0 ||
       ::access((pixi->root + "/bin/python3").c_str(), F_OK) != 0)
-    return;
+    return false;
   const probe::PixiState state = probe::ask_pixi(pixi->root);
-  if (!state.pending.empty() ||
-      (state.is_lock_stale && std::ranges::count(command, "--frozen") == 0))
-    voice.complain("warning: the job gets " + printable(pixi->root) +
-                   " as it is, although pixi would update it. Run 'pixi install'");
+  return !state.pending.empty() ||
+         (state.is_lock_stale && std::ranges::count(command, "--frozen") == 0);
 }
 
 Status add_lock_if_incomplete(SubmissionRequest& request, const AcceptsRequirement& accepts,

@@ -24,8 +24,8 @@ Status settle_lock(SubmissionRequest& request);
 /// environment.
 Status check_lock_is_current(const SubmissionRequest& request, const Voice& voice);
 
-/// Warns if gpl removes a `pixi run` that would update the environment first.
-void warn_of_outdated_pixi(const SubmissionRequest& request, const Voice& voice);
+/// Whether the command is a `pixi run` of a program that would first update a Python environment.
+bool would_pixi_update(const SubmissionRequest& request);
 
 /// Says whether a machine could run a job with this requirement.
 using AcceptsRequirement = std::function<bool(const Requirement&)>;
