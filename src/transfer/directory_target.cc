@@ -9,10 +9,10 @@
 #include <optional>
 #include <string_view>
 
+#include "gpl/artifact/delivery.h"
 #include "gpl/artifact/file_hashes.h"
 #include "gpl/artifact/name_collisions.h"
 #include "gpl/core/job.h"
-#include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file_system.h"
 
@@ -28,13 +28,6 @@ Error write_error() { return posix::io_error("cannot be written"); }
 /// Such a file is created, written and finished by one call of `put`.
 bool is_one_chunk(const wire::ResultFile& file) {
   return artifact::chunk_count(file.size_bytes) == 1;
-}
-
-Status set_attributes(int descriptor, const wire::ResultFile& file) {
-  const timespec times[] = {{0, UTIME_OMIT}, posix::to_timespec(file.mtime_ns)};
-  if (::fchmod(descriptor, file.mode & 0777U) != 0 || ::futimens(descriptor, times) != 0)
-    return write_error();
-  return success();
 }
 
 Status write_at(int descriptor, std::string_view bytes, std::uint64_t offset) {
@@ -70,7 +63,7 @@ Status DirectoryTarget::prepare_file(const wire::ResultFile& file, std::size_t n
     needed.push_back({number, 0});
     return success();
   }
-  const bool exists = resumes_ && ::fchmodat(root_.get(), path, 0600, 0) == 0;
+  const bool exists = resumes_ && (::fchmodat(root_.get(), path, 0600, 0) == 0 || errno != ENOENT);
   const posix::Fd opened(::openat(root_.get(), path, O_RDWR | O_CREAT | write_flags, 0600));
   if (!opened.valid() || ::ftruncate(opened.get(), static_cast<off_t>(file.size_bytes)) != 0)
     return write_error();
@@ -118,7 +111,8 @@ Status DirectoryTarget::put(const Files& files, FileChunk where, const artifact:
   const posix::Fd opened(::openat(root_.get(), path, O_WRONLY | creates | write_flags, 0600));
   if (!opened.valid()) return Error{Code::io, write_error().message};
   Status written = write_at(opened.get(), chunk.bytes(), where.index * artifact::chunk_size_bytes);
-  if (written.ok() && is_one_chunk(file)) written = set_attributes(opened.get(), file);
+  if (written.ok() && is_one_chunk(file))
+    written = artifact::set_attributes(opened.get(), file.mode, file.mtime_ns);
   if (written.ok() && file.size_bytes > artifact::EarlySync::interval_bytes) {
     const std::lock_guard lock(mutex_);
     early_syncs_[where.file].wrote(opened.get(), chunk.bytes().size());
@@ -147,7 +141,8 @@ void DirectoryTarget::finish(const Files& files, Failures& failures) {
         finished = write_error();
     } else {
       const posix::Fd opened(::openat(root_.get(), path, O_WRONLY | write_flags));
-      finished = opened.valid() ? set_attributes(opened.get(), file) : write_error();
+      finished = opened.valid() ? artifact::set_attributes(opened.get(), file.mode, file.mtime_ns)
+                                : write_error();
     }
     if (!finished.ok()) failures[i] = Error{Code::io, finished.error().message};
   }

@@ -103,6 +103,10 @@ Result<std::string> set_aside(int directory, const std::string& path, const std:
 /// ignore rule for its former name covers it.
 bool is_moved_aside(std::string_view name);
 
+/// Sets the mode and modification time of an open file. It is no error if the file system refuses
+/// them, as an SMB share of another user does.
+Status set_attributes(int file, std::uint32_t mode, std::int64_t mtime_ns);
+
 /// Whether both paths are regular files with the same bytes, or links with the same target.
 bool has_same_content(const std::string& one, const std::string& other);
 

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <iterator>
 #include <map>
@@ -243,11 +244,7 @@ class Delivery {
                                 O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600));
     if (!to.valid()) return posix::io_error("cannot be written");
     Status copied = copy_.copy(from.get(), to.get(), status.st_size);
-    const timespec times[] = {{0, UTIME_OMIT}, posix::mtime(status)};
-    if (copied.ok() &&
-        (::fchmod(to.get(), status.st_mode & 0777U) != 0 || ::futimens(to.get(), times) != 0)) {
-      copied = posix::io_error("cannot be written");
-    }
+    if (copied.ok()) copied = set_attributes(to.get(), status.st_mode, posix::mtime_ns(status));
     if (copied.ok()) return take_place(parent, part, name);
     ::unlinkat(parent, part.c_str(), 0);
     return copied;
@@ -345,6 +342,17 @@ bool is_moved_aside(std::string_view name) {
   name.remove_suffix(aside_suffix.size());
   remove_number();
   return name.ends_with(".gpl-");
+}
+
+Status set_attributes(int file, std::uint32_t mode, std::int64_t mtime_ns) {
+  const auto has_failed = [](int result) {
+    return result != 0 &&
+           !std::ranges::contains(std::array{EPERM, EACCES, ENOSYS, ENOTSUP, EOPNOTSUPP}, errno);
+  };
+  const timespec times[] = {{0, UTIME_OMIT}, posix::to_timespec(mtime_ns)};
+  if (has_failed(::fchmod(file, mode & 0777U)) || has_failed(::futimens(file, times)))
+    return posix::io_error("cannot be written");
+  return success();
 }
 
 bool has_same_content(const std::string& one, const std::string& other) {

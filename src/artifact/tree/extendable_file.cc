@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "gpl/artifact/delivery.h"
 #include "gpl/core/job.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
@@ -92,11 +93,8 @@ Status ExtendableFile::append(int source, std::uint64_t offset, std::uint32_t mo
     return posix::io_error("cannot be written");
   Status copied = source >= 0 ? copy_to_end(source, file_.get()) : success();
   // After a failure, the earlier time shows the next download that the user made no change.
-  const timespec times[] = {{0, UTIME_OMIT},
-                            posix::to_timespec(copied.ok() ? mtime_ns : entry_.mtime_ns)};
-  if (::futimens(file_.get(), times) != 0 || ::fchmod(file_.get(), mode & 0777U) != 0)
-    return posix::io_error("cannot be written");
-  return copied;
+  Status set = set_attributes(file_.get(), mode, copied.ok() ? mtime_ns : entry_.mtime_ns);
+  return copied.ok() ? set : copied;
 }
 
 }  // namespace gpl::artifact

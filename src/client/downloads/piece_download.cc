@@ -9,6 +9,7 @@
 #include <utility>
 #include <variant>
 
+#include "gpl/artifact/delivery.h"
 #include "gpl/core/job.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/posix/clock.h"
@@ -142,10 +143,7 @@ Status PieceDownload::bring_file(const WantedFile& file, const std::string& path
   if (was_changing_)
     if (const auto now = piece(file, 0); !now.ok() || !now.value().data.starts_with(first.data))
       return changes_too_fast();
-  const timespec times[] = {{0, UTIME_OMIT}, posix::to_timespec(file.listed->mtime_ns)};
-  if (::fchmod(to.get(), file.listed->mode & 0777U) != 0 || ::futimens(to.get(), times) != 0)
-    return posix::io_error("cannot be written");
-  return success();
+  return artifact::set_attributes(to.get(), file.listed->mode, file.listed->mtime_ns);
 }
 
 }  // namespace gpl::client
