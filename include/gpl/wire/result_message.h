@@ -28,6 +28,8 @@ struct AskResults {
   Added<std::string> below = {};  ///< with `source`: only the files at or below this path
   /// Also lists the versions that a resumed attempt has replaced, below `earlier_directory`.
   Added<bool> with_earlier = {};
+  /// Also lists the new directories and the deleted paths, after the files.
+  Added<bool> with_changes = {};
 };
 inline constexpr std::string_view earlier_directory = "gpl-earlier";
 
@@ -37,8 +39,8 @@ struct FetchFile {
   TaskId task;
   std::string path;
   std::uint64_t offset = 0;
-  std::uint32_t size_bytes = 0;    ///< up to `piece_limit_bytes`
-  Added<bool> only_digest = {};    ///< requests FilePiece::digest in place of the data
+  std::uint32_t size_bytes = 0;  ///< up to `piece_limit_bytes`
+  Added<bool> only_digest = {};  ///< requests FilePiece::digest in place of the data
 };
 inline constexpr std::uint32_t piece_limit_bytes = 1024 * 1024;
 /// The client has these files on its disk. The peer keeps them and records their `FileUse`.
@@ -122,7 +124,7 @@ struct ResultFile {
   Added<bool> was_restarted = {};
   /// For clients: the `task_directory` of a grid's task. Requests still name the file by `path`.
   Added<std::string> directory = {};
-  /// Between peers: this is no file, but a staged path that the attempt has deleted.
+  /// This is no file, but a staged path that the attempt has deleted.
   Added<bool> is_removed = {};
   Added<bool> is_unfinished = {};  ///< for clients: its array task has not succeeded
   Added<SourceRole> role = {};     ///< only with AskResults::below
@@ -137,7 +139,8 @@ struct Results {
   std::optional<Instant> kept_until;
   std::string lacking = {};  ///< for a person: why these may not be all
   Added<std::vector<MissingFiles>> missing = {};
-  Added<bool> has_more = {};  ///< another Results follows; only the last has more than `files`
+  Added<bool> has_more = {};       ///< another Results follows; only the last has more than `files`
+  Added<bool> ran_on_worker = {};  ///< for clients: a machine with the role worker ran an attempt
 };
 struct FilePiece {
   std::string data;             ///< a link: its target

@@ -7,6 +7,7 @@
 #include <map>
 #include <utility>
 
+#include "gpl/artifact/appended_text.h"
 #include "gpl/artifact/write_gate.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
@@ -47,7 +48,7 @@ std::vector<Withheld> apply_parent_rules(DeliveryLevel& part, const Sparing& spa
       withheld.push_back({entry, entry.path, cause});
       return true;
     };
-    const std::string path = stored_path(part.level, entry.path);
+    const std::string path = stored_path(part.level, changed_path(entry.path));
     if (typed.matches(path) || (is_in_project && own.matches(path))) return false;
     if (!is_in_project || !sparing.parents.creates) return withhold(Withheld::Cause::outside);
     struct stat status = {};

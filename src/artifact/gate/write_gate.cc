@@ -363,7 +363,7 @@ Result<Delivered> WriteGate::pass(const std::string& from, const std::vector<Ent
   Result<Delivered> delivered = write(admitted);
   if (!delivered.ok()) return delivered;
   Delivered& all = delivered.value();
-  // Results have no empty directories, but git needs these two.
+  // Results have no empty directories of a repository, but git needs these two.
   for (const Entry& entry : all.done)
     if (("/" + entry.path).ends_with("/HEAD") && role_of(route_to(entry.path).end) != Role::none)
       for (const char* name : {"/objects", "/refs"})

@@ -1,5 +1,7 @@
 #include "peer/execution/ended_attempts.h"
 
+#include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -8,10 +10,12 @@
 #include <utility>
 #include <variant>
 
+#include "gpl/artifact/made_directories.h"
 #include "gpl/attempt/attempt_folder.h"
 #include "gpl/attempt/loss_reason.h"
 #include "gpl/core/irreplaceable.h"
 #include "gpl/core/session_edits.h"
+#include "gpl/posix/fd.h"
 #include "peer/base/job_news.h"
 #include "peer/results/stranded_results.h"
 
@@ -29,6 +33,33 @@ JobId find_job_of(const ClusterState& state, const ResultStore& results, const F
     for (const StoredTasks& row : state.stored(job, TaskRange{attempt.task, attempt.task}))
       if (row.placing == attempt.placing()) return job;
   return {};
+}
+
+bool attempt_has(const std::string& attempt, const char* name) {
+  return ::access((attempt + "/" + name).c_str(), F_OK) == 0;
+}
+
+/// Whether `work` is a full copy of the job's files, which is empty only if the job deleted them.
+bool has_own_copy(const std::string& attempt) {
+  return attempt_has(attempt, "staged") && attempt_has(attempt, "work") &&
+         !attempt_has(attempt, attempt::AttemptFolder::overlay_name);
+}
+
+/// Puts an empty file in the place of `work`. A later job that has stored this path then fails to
+/// write below it, instead of losing its files. Returns false while the keeper still has the copy.
+bool block_work_path(const std::string& attempt) {
+  if (!attempt_has(attempt, "files")) return true;
+  const std::string work = attempt + "/work";
+  // A copy that is reused takes `staged` along, and leaves an empty directory.
+  if (!attempt_has(attempt, "staged")) ::rmdir(work.c_str());
+  return posix::Fd(::open(work.c_str(), O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600)).valid();
+}
+
+/// A collection that is repeated after a crash must not take that file for the job's copy.
+void unblock_work_path(const std::string& attempt) {
+  const std::string work = attempt + "/work";
+  if (struct stat status{}; ::lstat(work.c_str(), &status) == 0 && S_ISREG(status.st_mode))
+    ::unlink(work.c_str());
 }
 
 }  // namespace
@@ -211,11 +242,14 @@ void EndedAttempts::collect(const LocalAttempt& attempt, const JobRecord& job) {
   const bool may_have_lost_all = !doubt.empty() &&
                                  !std::holds_alternative<Lost>(*attempt.outcome) &&
                                  deps_.replicated.known_state()->find_under_way(fence) != nullptr;
+  const std::string path = attempt::AttemptFolder::path_of(deps_.local.attempts_folder(), fence);
   if (known == nullptr && !may_have_lost_all && mode != StagingMode::none &&
-      deps_.staging.made_nothing(fence, layout_of(description.spec).directory)) {
+      deps_.staging.made_nothing(fence, layout_of(description.spec).directory) &&
+      (description.tree.empty() || !has_own_copy(path))) {
     deps_.attempts.collected(fence, true);
     return report(fence);
   }
+  unblock_work_path(path);
   collecting_.insert(fence);
   clearing_.insert(fence);
   deps_.staging.collect(
@@ -240,7 +274,8 @@ void EndedAttempts::seal(ManifestRequest request, bool needs_manifest) {
         attempt::AttemptFolder::path_of(deps_.local.attempts_folder(), fence));
     const auto left_out = folder.ok() ? folder.value().left_out() : folder.error();
     if (!left_out.ok() ||
-        (left_out.value().empty() && folder.value().removed().value_or({}).empty()))
+        (left_out.value().empty() && folder.value().removed().value_or({}).empty() &&
+         artifact::read_made_directories(folder.value().descriptor()).empty()))
       return finish(fence, success());
   }
   deps_.results.seal(std::move(request),
@@ -313,7 +348,23 @@ TaskResults EndedAttempts::results_of(const LocalAttempt& attempt) const {
 /// Nothing but what is kept is left in its folder, which may go if it was to.
 void EndedAttempts::cleared(const Fence& fence) {
   clearing_.erase(fence);
-  if (to_discard_.erase(fence) > 0) discard(fence);
+  if (to_discard_.erase(fence) > 0) return discard(fence);
+  block_work(fence, 0);
+}
+
+/// The keeper does not report when it has taken a copy, so this tries at growing intervals.
+void EndedAttempts::block_work(const Fence& fence, int tries) {
+  constexpr int max_tries = 12;
+  deps_.results.pool().ask(
+      ticket_,
+      [path = attempt::AttemptFolder::path_of(deps_.local.attempts_folder(), fence)] {
+        return block_work_path(path);
+      },
+      [this, fence, tries](bool is_done) {
+        if (is_done || tries == max_tries) return static_cast<void>(blocking_.erase(fence));
+        blocking_[fence] = deps_.local.loop.after(
+            milliseconds(5 << tries), [this, fence, tries] { block_work(fence, tries + 1); });
+      });
 }
 
 void EndedAttempts::discard(const Fence& fence) {

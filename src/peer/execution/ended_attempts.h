@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <set>
 #include <vector>
 
@@ -89,18 +90,20 @@ class EndedAttempts {
   void seal(ManifestRequest request, bool needs_manifest);
   void finish(const Fence& fence, const Status& status);
   void cleared(const Fence& fence);
+  void block_work(const Fence& fence, int tries);
 
   Dependencies deps_;
   std::size_t max_delivered_jobs_;
-  std::set<Fence> checkpointed_;       ///< until the cluster has their outcome
-  std::set<Fence> collecting_;         ///< what they made is not found yet
-  std::set<Fence> clearing_;           ///< their work folders go
-  std::set<Fence> to_discard_;         ///< once that is so
-  std::deque<JobId> delivered_;        ///< oldest first
-  std::deque<JobId> delivered_calls_;  ///< the same for function calls
-  std::deque<Fence> expired_;          ///< of jobs that have left these two
-  std::set<Fence> due_;                ///< to be looked at, some a turn
-  std::set<Fence> later_;              ///< by the next `look`
+  std::set<Fence> checkpointed_;            ///< until the cluster has their outcome
+  std::set<Fence> collecting_;              ///< what they made is not found yet
+  std::set<Fence> clearing_;                ///< their work folders go
+  std::set<Fence> to_discard_;              ///< once that is so
+  std::deque<JobId> delivered_;             ///< oldest first
+  std::deque<JobId> delivered_calls_;       ///< the same for function calls
+  std::deque<Fence> expired_;               ///< of jobs that have left these two
+  std::set<Fence> due_;                     ///< to be looked at, some a turn
+  std::set<Fence> later_;                   ///< by the next `look`
+  std::map<Fence, posix::Timer> blocking_;  ///< see `block_work`
   posix::Timer next_turn_;
   posix::Timer next_expiry_;
   Ticket ticket_;

@@ -8,8 +8,10 @@
 #include <utility>
 #include <variant>
 
+#include "gpl/artifact/appended_text.h"
 #include "gpl/artifact/chunk.h"
 #include "gpl/artifact/file_hashes.h"
+#include "gpl/artifact/made_directories.h"
 #include "gpl/artifact/path_patterns.h"
 #include "gpl/artifact/unnamed_environments.h"
 #include "gpl/attempt/attempt_folder.h"
@@ -53,13 +55,14 @@ std::optional<std::size_t> AttemptResults::find(const std::string& path) const {
   return static_cast<std::size_t>(at - files.begin());
 }
 
-void AttemptResults::list_removed(std::vector<wire::ResultFile>& listing) const {
+void AttemptResults::list_changes(std::vector<wire::ResultFile>& listing) const {
   for (const std::string& path : removed) {
     wire::ResultFile& file = listing.emplace_back(wire::ResultFile{attempt.task, path});
     file.attempt = attempt;
     file.stored->emplace();
     file.is_removed = true;
   }
+  listing.insert(listing.end(), directories.begin(), directories.end());
 }
 
 wire::FileUse AttemptResults::use_of(std::size_t file) const {
@@ -97,7 +100,7 @@ Status write_manifest(const std::string& directory, const AttemptResults& result
   append_big_endian(body, static_cast<std::uint32_t>(record.size()));
   body += record;
   wire::Results listing{results.files, results.kept_until, "", results.problems};
-  results.list_removed(listing.files);
+  results.list_changes(listing.files);
   body += wire::encode(wire::PeerMessage{0, std::move(listing)});
   std::string bytes;
   append_big_endian(bytes, artifact::quick_sum(body));
@@ -129,6 +132,10 @@ Result<AttemptResults> read_manifest(const std::string& directory, const Fence& 
     return damaged;
   const auto job = number_in<std::uint64_t>(subject.value().get("job"));
   const auto worker = number_in<std::uint64_t>(subject.value().get("worker"));
+  const auto first_directory =
+      std::ranges::find(listing->files, true, &wire::ResultFile::is_folder);
+  std::vector<wire::ResultFile> directories(first_directory, listing->files.end());
+  listing->files.erase(first_directory, listing->files.end());
   const auto is_hashed = [](const wire::ResultFile& file) { return file.stored->has_value(); };
   if (!job || !worker || !std::ranges::all_of(listing->files, is_hashed)) return damaged;
 
@@ -142,6 +149,7 @@ Result<AttemptResults> read_manifest(const std::string& directory, const Fence& 
                          true,
                          !subject.value().get("adopted").empty(),
                          !subject.value().get("all").empty()};
+  results.directories = std::move(directories);
   for (; !results.files.empty() && *results.files.back().is_removed; results.files.pop_back())
     results.removed.push_back(results.files.back().path);
   for (const wire::ResultFile& file : results.files)
@@ -207,8 +215,9 @@ Result<AttemptResults> create_manifest(const std::string& directory, const Manif
     const artifact::Entry& entry = entries.value()[i];
     wire::StoredFile stored;
     stored.content = std::move(hashes.value()[i]);
-    stored.is_declared = edits.contains(entry.path) ||
-                         (declared.matches(entry.path) && !environments.contains(entry.path));
+    stored.is_declared =
+        edits.contains(entry.path) || (declared.matches(artifact::changed_path(entry.path)) &&
+                                       !environments.contains(entry.path));
     results.files.push_back({task, entry.path, entry.size_bytes, entry.mode, entry.mtime_ns,
                              entry.type == artifact::EntryType::symlink, false, request.attempt,
                              std::optional(std::move(stored))});
@@ -223,6 +232,9 @@ Result<AttemptResults> create_manifest(const std::string& directory, const Manif
   Result<std::vector<std::string>> removed = folder.value().removed();
   if (!removed.ok()) return removed.error();
   results.removed = std::move(removed).value();
+  for (const artifact::Entry& entry : artifact::read_made_directories(folder.value().descriptor()))
+    results.directories.push_back(
+        {task, entry.path, 0, 0, entry.mtime_ns, false, true, request.attempt});
   if (results.is_empty()) return results;
   if (Status written = write_manifest(directory, results); !written.ok())
     return std::move(written).error();

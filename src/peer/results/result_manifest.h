@@ -41,10 +41,13 @@ struct AttemptResults {
   bool is_adopted = false;                ///< originals that an ephemeral worker handed over
   bool has_all_files = false;             ///< a copy that includes the undeclared files
   std::vector<std::string> removed = {};  ///< staged paths that the attempt deleted
+  std::vector<wire::ResultFile> directories = {};  ///< that it created; without `stored`
 
-  bool is_empty() const { return files.empty() && problems.empty() && removed.empty(); }
-  /// Appends one ResultFile::is_removed for each of `removed`.
-  void list_removed(std::vector<wire::ResultFile>& listing) const;
+  bool is_empty() const {
+    return files.empty() && problems.empty() && removed.empty() && directories.empty();
+  }
+  /// Appends one ResultFile::is_removed for each of `removed`, and then the directories.
+  void list_changes(std::vector<wire::ResultFile>& listing) const;
 
   bool is_copy() const { return worker != PeerId{}; }
   /// Whether the attempt ran on another peer.

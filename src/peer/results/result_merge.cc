@@ -119,8 +119,8 @@ class ResultMerger {
   void add(PeerId peer, const wire::Results& listing) {
     for (const wire::ResultFile& file : listing.files) {
       if (!is_wanted(file.task)) continue;
-      if (*file.is_removed) {
-        add_removal(file);
+      if (*file.is_removed || file.is_folder) {
+        file.is_folder ? add_directory(file) : add_removal(file);
         continue;
       }
       if (comes_from_checkpoint(file)) listed_checkpoints_.insert(file.task);
@@ -144,6 +144,13 @@ class ResultMerger {
     file.path.insert(0, earlier_prefix(file.attempt));
     file.was_restarted = false;
     add(peer, file);
+  }
+
+  void add_directory(const wire::ResultFile& directory) {
+    listed_attempts_.insert(directory.attempt);
+    if (is_superseded(query_, directory.attempt) || is_replaced_by_checkpoint(directory)) return;
+    wire::ResultFile& kept = merged_.directories[{directory.task, directory.path}];
+    if (kept.attempt <= directory.attempt) kept = directory;
   }
 
   void add_removal(const wire::ResultFile& file) {

@@ -47,6 +47,8 @@ struct MergedResults {
   std::vector<std::optional<PeerId>> listed_by;
   /// The staged paths that tasks have deleted, and that were not staged for them again.
   std::set<std::pair<TaskId, std::string>> removed = {};
+  /// The directories that tasks have created, each from the latest attempt that did.
+  std::map<std::pair<TaskId, std::string>, wire::ResultFile> directories = {};
 };
 
 MergedResults merge_results(const ResultQuery& query, const ResultListings& listings);

@@ -151,7 +151,7 @@ void ResultReader::list(JobId id, std::optional<TaskRange> tasks, const Ticket& 
                      (state != nullptr && state->find_peer(results->worker) == nullptr)))
         stored->unavailable = absence_reason(results->presence[i], deps_.local.identity.name);
     }
-    results->list_removed(listing.files);
+    results->list_changes(listing.files);
     std::ranges::copy(results->problems, std::back_inserter(*listing.missing));
     listing.kept_until =
         std::min(listing.kept_until.value_or(results->kept_until), results->kept_until);
@@ -219,9 +219,8 @@ void ResultReader::read(wire::FetchChunks request, bool compress, const Ticket& 
       location.path.erase(0, prefix.size());
   const auto wanted = std::make_shared<const wire::ResultChunks>(std::move(**request.results));
   const auto refuse = [&](const char* reason) {
-    deps_.local.loop.post(guard.guard([done = std::move(done), reason] {
-      done(Error{Code::invalid, reason});
-    }));
+    deps_.local.loop.post(
+        guard.guard([done = std::move(done), reason] { done(Error{Code::invalid, reason}); }));
   };
   if (wanted->locations.size() != request.chunks.size() ||
       request.chunks.size() > artifact::Bundle::most_chunks)

@@ -61,7 +61,8 @@ Status mark_evicted_files(const std::string& directory, const AttemptResults& co
 /// The manifest goes first, so that a crash leaves no manifest of deleted files.
 Status remove_attempt_results(const std::string& directory) {
   Status status = success();
-  for (const char* name : {"/manifest", "/marks", "/left_out", "/removed", "/files"})
+  for (const char* name :
+       {"/manifest", "/marks", "/left_out", "/removed", "/directories", "/files"})
     if (Status removed = posix::remove_tree_at(AT_FDCWD, directory + name); !removed.ok())
       status = std::move(removed);
   return status;

@@ -102,6 +102,9 @@ class ResultStore {
   /// Files of one of the job's attempts were deleted, or a copy was found damaged.
   Event<JobId> copy_lost;
 
+  /// For other work in the directories of attempts.
+  Pool& pool() const { return pool_; }
+
  private:
   using Attempts = std::map<std::pair<TaskId, Fence>, AttemptResults>;
   struct Unsynced {

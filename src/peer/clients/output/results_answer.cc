@@ -127,7 +127,7 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
     if (!merged.ok() && merged.error().code == Code::busy)
       return answer(wire::Again{merged.error().message});
     if (!merged.ok()) return refuse(merged.error());
-    auto& [results, listed_by, removed] = merged.value();
+    auto& [results, listed_by, removed, directories] = merged.value();
     const JobRecord* job = context().replicated.known_job(request_.job);
     if (const Grid* grid = job != nullptr ? grid_of(*job->description) : nullptr) grid_ = *grid;
     auto& far_files = session().far_files[request_.job];
@@ -148,7 +148,21 @@ class ResultsAnswer : public AnsweringWith<ResultsContext> {
       else
         far_files[{file.task, file.path}] = *listed_by[i];
     }
+    if (*request_.with_changes) {
+      for (auto& directory : directories) results.files.push_back(std::move(directory.second));
+      for (const auto& [task, path] : removed)
+        results.files.emplace_back(wire::ResultFile{task, path}).is_removed = true;
+    }
+    results.ran_on_worker = job != nullptr && has_run_on_worker(*job);
     send(std::move(results));
+  }
+
+  /// The role of a machine that has left is no longer known.
+  bool has_run_on_worker(const JobRecord& job) const {
+    const ClusterState& state = *context().replicated.known_state();
+    return std::ranges::any_of(*job.attempt_peers, [&](const JobWorker& peer) {
+      return state.roster().is_worker(peer.id) || state.find_peer(peer.id) == nullptr;
+    });
   }
 
   bool has_succeeded(const JobRecord& job, const wire::ResultFile& file) const {
