@@ -26,11 +26,10 @@ std::vector<IgnoredOptions> ignored_options_of(const JobRequest& request, RunMod
     kind = kind.with({JobTrait::job_data});
   const KindRule* not_ahead = find_rule(KindRule::Effect::ignored, kind);
   return {
-      {"data stage same-path no-project-files", is_in_place,
+      {"data stage same-path no-same-path no-project-files", is_in_place,
        "on the job's files with --no-stage: the job sees this directory as it is"},
       {"out follow-links", is_in_place,
        "with --no-stage: output files stay where they are written"},
-      {"follow-links", spec.outputs.empty(), "without --out"},
       {"peers", request.options.has("local"), "with --local"},
       {"gpu-idle-limit no-build-check", job.requirement.gpus == 0, "without --gpus"},
       {"max-failures", !std::holds_alternative<Array>(job.shape),

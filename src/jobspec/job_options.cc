@@ -478,18 +478,23 @@ constexpr JobOption declared_options[] = {
      nullptr,
      {JobTrait::nodes}},
     {{"out", Kind::list, "PATTERN", files_group,
-      "download new and changed files that match this glob when the job ends (repeatable). They "
-      "stay stored, with a second copy if the cluster has another machine",
-      0, "download the matching output files"},
+      "download only the changes that match this glob (repeatable), or none with ''. The default "
+      "is "
+      "every change, but nothing for a grid or a function. A path without wildcards must exist "
+      "when "
+      "the job has succeeded",
+      0, "download only the matching output files"},
      Type::text,
      in_run | in_functions | in_file,
      [](Text text, JobRequest& to) {
-       return append<std::string>(client::job_path_of(text), to.job.spec.outputs);
+       std::vector<std::string>& outputs = to.job.spec.outputs;
+       if (!text.empty()) return append<std::string>(client::job_path_of(text), outputs);
+       return assign(std::vector<std::string>(), outputs);
      }},
     {{"out", Kind::list, "PATTERN", files_group,
-      "files that 'gpl attach' downloads, as a glob (repeatable). They get a second copy. 'gpl "
-      "get' can download any output file",
-      0, "keep a second copy of the matching output files"},
+      "the files that 'gpl attach' downloads, as a glob (repeatable). They get their second copy "
+      "first. 'gpl get' can download any output file",
+      0, "name the output files that matter"},
      Type::text,
      in_submit | in_serve | in_dev | in_file},
     {{"stage", Kind::list, "PATH", files_group,
@@ -498,11 +503,10 @@ constexpr JobOption declared_options[] = {
      everywhere,
      [](Text text, JobRequest& to) { return append<std::string>(text, to.job.spec.stage); }},
     {{"data", Kind::list, "PATH[=NAME]", files_group,
-      "copy any local file or directory into the job's directory as NAME (default: its base name; "
-      "repeatable). Unlike --stage, PATH can be anywhere, and 'gpl data' manages its "
-      "cached copy. Write JOB[.N]:PATH to use an output file or directory of another job. This "
-      "implies --after JOB, and the worker fetches the files. JOB+:PATH includes the files that "
-      "JOB did not change",
+      "send any local file or directory to the job, even one that git ignores (repeatable). A path "
+      "in the project appears at its own relative path, and any other under its base name, or as "
+      "NAME. JOB[.N]:PATH is that file or whole directory as another job left it, at its own "
+      "relative path. It implies --after JOB. JOB+:PATH is another spelling",
       0, "copy a file or directory into the job's directory"},
      Type::path,
      everywhere,

@@ -127,6 +127,27 @@ std::vector<std::string> invocation_of(const std::string& command,
   return words;
 }
 
+/// Returns the values of --out that are not the project's defaults, and that no '' has dropped.
+std::vector<std::string> typed_outputs_of(const JobRequest& asked) {
+  std::vector<std::string> patterns = asked.options.all("out");
+  for (const OptionOrigin& each : asked.origins)
+    if (const auto at = std::ranges::find(patterns, each.value);
+        each.is_default && each.option == "out" && at != patterns.end())
+      patterns.erase(at);
+  patterns.erase(patterns.begin(), std::find(patterns.rbegin(), patterns.rend(), "").base());
+  for (std::string& pattern : patterns) pattern = client::job_path_of(pattern);
+  return patterns;
+}
+
+/// Decides what an attached client downloads and demands.
+void settle_downloads(JobRequest& asked) {
+  asked.downloads_changes =
+      !asked.options.has("out") && grid_of(asked.job) == nullptr && !is_service(asked.job);
+  for (std::string& path : typed_outputs_of(asked))
+    if (path != "." && path.find_first_of("*?[\\") == path.npos)
+      asked.required_outputs.push_back(std::move(path));
+}
+
 /// The umask can be read only by setting it.
 std::uint32_t own_umask() {
   const mode_t mask = ::umask(077);
@@ -258,6 +279,7 @@ Result<JobRequest> read_job_request(const std::string& command,
         "server.py --port {port}'");
   } else if (!words.empty() && is_batch_script(words.front())) {
     Result<JobRequest> asked = read_batch_request(table, given);
+    if (asked.ok()) settle_downloads(asked.value());
     if (asked.ok()) return asked;
     return Error{asked.error().code, command + ": " + asked.error().message};
   } else if (!words.empty() && given.has("grid") && dashes != given.rest.end()) {
@@ -277,6 +299,7 @@ Result<JobRequest> read_job_request(const std::string& command,
   if (!defaults.ok()) return defaults.error();
   Result<JobRequest> asked = defaults.value().read_job_with(options);
   if (asked.ok()) record_origins(asked.value(), options, flags, words.empty() ? "" : words.front());
+  if (asked.ok()) settle_downloads(asked.value());
   if (asked.ok() && !options.has("quiet")) {
     if (!words.empty()) announce_job_file(asked.value(), words.front());
     warn_of_script(options.rest, command);
@@ -336,11 +359,8 @@ Result<client::SubmissionRequest> submission_of(const JobRequest& asked,
   request.consent = consent_of(asked, here);
   request.cache_folder = folders.state + "/stat-cache";
   request.follows_links = asked.options.has("follow-links");
-  request.typed_outputs = asked.options.all("out");
-  for (const OptionOrigin& each : asked.origins)
-    if (each.is_default && each.option == "out") std::erase(request.typed_outputs, each.value);
-  for (std::string& pattern : request.typed_outputs)
-    pattern = output_pattern(client::job_path_of(pattern), *asked.job.line_use);
+  for (const std::string& pattern : typed_outputs_of(asked))
+    request.typed_outputs.push_back(output_pattern(pattern, *asked.job.line_use));
   if (!asked.options.has("no-git")) request.git_folder = folders.state + "/git";
   return request;
 }

@@ -19,7 +19,7 @@ TEST_CASE("what does not fit on a full disk is brought when there is space") {
   spec.outputs = {"."};
   int asked = 0;
   const Results results = bring_results(
-      made, spec,
+      made, spec, [](const std::string&) { return true; },
       [&](const std::vector<artifact::Entry>& wanted) {
         artifact::Delivered delivered;
         for (const artifact::Entry& entry : wanted) {
@@ -32,7 +32,7 @@ TEST_CASE("what does not fit on a full disk is brought when there is space") {
         ++asked;
         return Result<artifact::Delivered>(std::move(delivered));
       },
-      Voice(false));
+      Voice(false), 0);
   CHECK(asked == 2);
   CHECK(results.complete);
   CHECK(results.brought.size() == 2);

@@ -14,11 +14,14 @@
 #include <vector>
 
 #include "commands.h"
+#include "gpl/artifact/appended_text.h"
 #include "gpl/artifact/delivery.h"
 #include "gpl/artifact/entry.h"
+#include "gpl/artifact/path_patterns.h"
 #include "gpl/artifact/unnamed_environments.h"
 #include "gpl/artifact/write_gate.h"
 #include "gpl/cli/job_groups.h"
+#include "gpl/client/delivered_files.h"
 #include "gpl/client/download_paths.h"
 #include "gpl/client/fetch.h"
 #include "gpl/client/job_mirror.h"
@@ -27,6 +30,7 @@
 #include "gpl/client/progress_line.h"
 #include "gpl/client/run_report.h"
 #include "gpl/client/text_table.h"
+#include "gpl/client/tree_changes.h"
 #include "gpl/core/id.h"
 #include "gpl/core/job.h"
 #include "gpl/core/job_paths.h"
@@ -77,9 +81,9 @@ array. L3 is job 3 of the private queue. With several jobs, each job's files go
 into a subdirectory named after its number.
 
 PATTERN is a glob (default: all files). 'gpl get 7 12' downloads two jobs; for
-the file named 12 of job 7, write 'gpl get 7 ./12'. Without a PATTERN, files
-that --out delivered are skipped if they are intact. Files that nobody has
-downloaded are kept for at least a week, unless 'gpl forget' deletes them.
+the file named 12 of job 7, write 'gpl get 7 ./12'. Files that are already here
+are not transferred again. In the directory from which you submitted the job,
+its deletions are applied to files that gpl could restore.
 )";
 
 /// The output files or the source of a job.
@@ -97,6 +101,8 @@ struct KeptJob {
       bring;
   std::vector<std::string> own_outputs = {};  ///< its --out patterns, if this user chose them
   std::string submitted_directory = {};
+  client::JobFiles* listing = nullptr;  ///< with the job's deletions and new directories
+  bool may_delete = false;
 };
 
 /// "job 12 (make): out.bin 3 KB", to stderr.
@@ -123,7 +129,7 @@ std::string kept_beside(const std::string& path, const std::string& beside) {
 class Getting {
  public:
   Getting(const ParsedOptions& options, std::vector<std::string> patterns)
-      : options_(options), patterns_(std::move(patterns)) {}
+      : options_(options), patterns_(std::move(patterns)), globs_(patterns_) {}
 
   bool quiet() const { return options_.has("quiet"); }
   bool has_target() const { return options_.has("into"); }
@@ -142,13 +148,18 @@ class Getting {
     failed_ = true;
   }
 
+  bool selects(const std::string& path) const {
+    return patterns_.empty() || globs_.matches(path) ||
+           globs_.matches(artifact::changed_path(path));
+  }
+
   /// Returns the files to download, and adds the built environments that are left out to `omitted`.
   std::vector<artifact::Entry> select(const std::vector<artifact::Entry>& files,
                                       std::set<std::string>& omitted) {
     std::vector<artifact::Entry> wanted;
     const artifact::UnnamedEnvironments environments(files, patterns_);
     for (const artifact::Entry& file : files) {
-      const bool matches = patterns_.empty() || client::matches_any(patterns_, file.path);
+      const bool matches = selects(file.path);
       const std::string environment = environments.root_of(file.path);
       if (environment.empty() && !example_) example_ = file.path;
       if (matches && environment.empty()) wanted.push_back(file);
@@ -203,8 +214,23 @@ class Getting {
     const std::vector<artifact::Entry> wanted =
         is_source() ? job.files : select(job.files, omitted);
     client::report_environments(omitted, job.name, client::Voice(quiet()));
+    const artifact::Sparing sparing = sparing_for(job.job, job.taken_at, job.runs, job.own_outputs,
+                                                  parent_rules(job.submitted_directory, several));
+    std::optional<client::TreeChanges> changes;
+    if (job.listing != nullptr)
+      changes.emplace(
+          *job.listing, target, sparing, [this](const std::string& path) { return selects(path); },
+          job.may_delete && sparing.parents.creates && !options_.has("force"));
+    if (changes) changes->make_way(wanted);
+    const bool had_failed = std::exchange(failed_, false);
     std::vector<artifact::Entry> done;
-    if (!wanted.empty()) done = bring(job, wanted, target, several);
+    if (!wanted.empty()) done = bring(job, wanted, target, sparing);
+    if (changes && job.listing->caught_signal() == 0) {
+      const bool is_whole = !failed_ && job.listing->lacking().empty();
+      if (!changes->finish(done, is_whole, client::Voice(quiet()))) failed_ = true;
+      written_ += changes->count();
+    }
+    failed_ = failed_ || had_failed;
     if (!quiet() && !done.empty()) say_got(job, done, target);
     written_ += done.size();
     jobs_.push_back({{"job", job.job}, {"files", list_of(done, views::file_json)}});
@@ -230,9 +256,7 @@ class Getting {
 
  private:
   std::vector<artifact::Entry> bring(const KeptJob& job, const std::vector<artifact::Entry>& wanted,
-                                     const std::string& target, bool several) {
-    const artifact::Sparing sparing = sparing_for(job.job, job.taken_at, job.runs, job.own_outputs,
-                                                  parent_rules(job.submitted_directory, several));
+                                     const std::string& target, const artifact::Sparing& sparing) {
     const Status made = posix::make_folders(target, 0777);
     Result<artifact::Delivered> delivered =
         made.ok() ? job.bring(wanted, target, sparing) : Result<artifact::Delivered>(made.error());
@@ -267,7 +291,8 @@ class Getting {
 
   const ParsedOptions& options_;
   std::vector<std::string> patterns_;  ///< none: everything
-  std::string prefix_;                 ///< of the current JobGroup
+  artifact::PathPatterns globs_;
+  std::string prefix_;  ///< of the current JobGroup
   Json jobs_ = Json::array();
   std::size_t written_ = 0;
   bool failed_ = false;
@@ -284,7 +309,7 @@ struct ListedJob {
   const client::ChosenJob& chosen;
   Result<client::JobFiles> files;
   std::optional<JobSpec> spec =
-      {};                   ///< only if it has declared files, or files above its directory
+      {};                   ///< only with declared files, deletions, or files above its directory
   std::size_t skipped = 0;  ///< files that --out has delivered
 };
 
@@ -307,6 +332,9 @@ Result<artifact::Delivered> download_beside_sync(const wire::JobSummary& job,
                                                  const std::string& target,
                                                  artifact::Sparing sparing,
                                                  const client::Voice& voice, bool shows_progress) {
+  JobSpec spec;
+  spec.command = job.command;
+  files.set_program(client::program_of(spec));
   dev::SyncRecord synced = sync_record_of(job);
   if (!synced.load()) return files.bring(wanted, target, shows_progress, sparing);
   const posix::Fd announcement = synced.announce_download(target, wanted);
@@ -328,22 +356,26 @@ std::vector<ListedJob> list_files(client::Session& session, std::span<const clie
   const auto details_of = [](JobId job) {
     return wire::ListJobs{client::ask_about(job).queries, true};
   };
+  const auto changes_of = [&](const client::ChosenJob& chosen) {
+    wire::AskResults request = client::results_so_far(chosen, getting.patterns());
+    request.with_changes = true;
+    return request;
+  };
   std::vector<wire::Question> requests;
   for (const client::ChosenJob& chosen : jobs) {
-    requests.emplace_back(client::results_so_far(chosen, getting.patterns()));
+    requests.emplace_back(changes_of(chosen));
     requests.emplace_back(details_of(chosen.job.id));
   }
   session.prefetch(requests);
   std::vector<ListedJob> all;
   all.reserve(jobs.size());
   for (const client::ChosenJob& chosen : jobs) {
-    ListedJob& listed = all.emplace_back(ListedJob{
-        chosen, client::JobFiles::ask(session, client::results_so_far(chosen, getting.patterns()),
-                                      chosen.tasks)});
+    ListedJob& listed = all.emplace_back(
+        ListedJob{chosen, client::JobFiles::ask(session, changes_of(chosen), chosen.tasks)});
     if (!listed.files.ok()) continue;
     client::JobFiles& files = listed.files.value();
     if (getting.is_per_task()) files.separate_tasks();
-    if (!files.has_declared() &&
+    if (!files.has_declared() && files.removed().empty() &&
         std::ranges::none_of(files.listed(), is_above, &wire::ResultFile::path))
       continue;
     listed.spec = find_job_spec(session, chosen.job.id);
@@ -392,10 +424,15 @@ void get_job(ListedJob& listed, bool several, Getting& getting) {
     return download_beside_sync(job, listed.files.value(), wanted, target, sparing,
                                 client::Voice(getting.quiet()), shows);
   };
+  // The directories of skipped files must not appear empty, or count as a download.
+  const bool has_changes = skipped == 0 || (!entries.empty() && spec &&
+                                            getting.parent_rules(spec->folder, several).creates);
+  const bool may_delete = spec && !*spec->is_session && job.is_own && job.ended_at &&
+                          (getting.has_patterns() || !files.value().ran_on_worker());
   getting.get(
       {job.id, getting.name_of(chosen), !job.ended_at, job.command, synced.selected_at(),
        std::move(entries), bring, spec && job.is_own ? spec->outputs : std::vector<std::string>(),
-       spec ? spec->folder : ""},
+       spec ? spec->folder : "", has_changes ? &files.value() : nullptr, may_delete},
       several);
   for (const std::string& warning : files.value().take_warnings()) complain(warning);
   const std::string& lacking = files.value().lacking();

@@ -1,6 +1,7 @@
 #include <unistd.h>
 
 #include <csignal>
+#include <filesystem>
 #include <utility>
 
 #include "commands.h"
@@ -38,7 +39,8 @@ namespace gpl::cmd {
 namespace {
 
 constexpr const char* run_help_head =
-    R"(Run a command in a private copy of this directory and stream its output.
+    R"(Run a command in a private copy of this directory, stream its output, and
+download the files that it changed.
 
   gpl run --gpus 1 -- python train.py --lr 0.1
   gpl run --out 'out/*.mp4' --time-limit 2h -- bash transcode.sh
@@ -99,7 +101,7 @@ constexpr OptionRow attach_rows[] = {
 };
 
 constexpr const char* attach_help_head =
-    R"(Stream a job's output from the start, wait for it, and download its --out files.
+    R"(Stream a job's output from the start, wait for it, and download its results.
 
   gpl attach 12
   gpl attach last --json
@@ -108,7 +110,8 @@ Usage: gpl attach [OPTIONS] JOB
 
 JOB is a job number, a job name or 'last' (your newest job). Unlike in 'gpl
 run', Ctrl-C detaches and leaves the job running. A job started with --tty
-receives Ctrl-C itself; use Ctrl-\ to detach from it.
+receives Ctrl-C itself; use Ctrl-\ to detach from it. In the directory from which
+you submitted the job, all its changes are downloaded, unless --out names some.
 )";
 constexpr const char* attach_help_tail =
     R"(
@@ -159,7 +162,7 @@ client::Attachment attachment_of(const JobDescription& job, std::string here, co
   attachment.targets.out_closed = !to_err && (call.closed_stdio >> STDOUT_FILENO & 1U) != 0;
   attachment.on_terminal = !options.has("quiet") && ::isatty(STDERR_FILENO) != 0;
   attachment.is_retried = job.retries > 0;
-  attachment.expects_task_outputs = *job.line_use != LineUse::argument;
+  attachment.line_use = *job.line_use;
   attachment.has_checkpoint = static_cast<bool>(job.checkpoint);
   attachment.follows_links = options.has("follow-links");
   attachment.on_loss = job.on_loss;
@@ -362,6 +365,11 @@ int run(Call& call) {
   attachment.ends_with_client = is_plain || session.is_child_peer();
   if (hands_input) attachment.spec.offers_stdin = attachment.spec.pass_stdin = false;
   attachment.typed_outputs = request.value().typed_outputs;
+  attachment.downloads_changes = asked.downloads_changes;
+  attachment.required_outputs = asked.required_outputs;
+  if (const auto lines = asked.attachments.find(attempt::lines_path);
+      lines != asked.attachments.end())
+    attachment.lines = lines->second;
   if (const auto rows = asked.attachments.find(attempt::grid_path); rows != asked.attachments.end())
     if (Status loaded = client::decode_grid_rows(rows->second, *attachment.targets.grid);
         !loaded.ok())
@@ -401,6 +409,13 @@ int attach(Call& call) {
   attachment.taken_at = job.submitted_at;
   attachment.only_looks = true;
   attachment.is_own = job.is_own;
+  const JobSpec& spec = attachment.spec;
+  std::error_code missing;
+  attachment.is_submitted_directory =
+      job.is_own && !*spec.is_session &&
+      std::filesystem::equivalent(spec.folder, attachment.target_folder, missing);
+  attachment.downloads_changes = attachment.is_submitted_directory && spec.outputs.empty() &&
+                                 !spec.calls && !attachment.targets.grid && !*job.service;
   // Who began it has the input; but anybody may type at a terminal.
   attachment.spec.offers_stdin = false;
   attachment.spec.pass_stdin =

@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -21,6 +22,7 @@
 namespace gpl::client {
 
 class DownloadRecord;
+struct WantedFile;
 
 /// Sends what JobFiles::take_reports has returned, many at a time.
 Status send_reports(Session& session, std::vector<wire::ForgetFiles> reports);
@@ -43,6 +45,15 @@ class JobFiles {
   const std::vector<wire::ResultFile>& listed() const { return results_.files; }
   /// Only the listing of a source has directories.
   const std::vector<std::string>& directories() const { return directories_; }
+  /// These two are empty without AskResults::with_changes.
+  const std::vector<wire::ResultFile>& made_directories() const { return made_directories_; }
+  const std::vector<wire::ResultFile>& removed() const { return removed_; }
+  bool ran_on_worker() const { return *results_.ran_on_worker; }
+  /// The files that the job was submitted with, or null if they cannot be listed. The first call
+  /// requests them, and waits only briefly once a download has been interrupted.
+  const JobFiles* source();
+  /// Downloads are recorded as results of this program. See `program_of`.
+  void set_program(std::string program) { program_ = std::move(program); }
   /// Removes the other files from the list. `is_kept` sees each file once, in order.
   void keep_only(const std::function<bool(const wire::ResultFile&)>& is_kept);
 
@@ -66,6 +77,7 @@ class JobFiles {
   /// returned with the reason, also after SIGINT, SIGTERM or SIGHUP. Fails only if nothing can be
   /// written to `target`. `wanted` has paths in the job's directory, and the result has local
   /// paths. Files pass a WriteGate. One whose local copy is newer stays, and counts as downloaded.
+  /// So does one whose content is already there. Appended text is added to its file.
   /// `sparing.parents` decides about the files above the submitted directory.
   Result<artifact::Delivered> bring(const std::vector<artifact::Entry>& wanted,
                                     const std::string& target, bool shows_progress,
@@ -110,9 +122,10 @@ class JobFiles {
   void warn_of_restarted_logs(const Selection& selection);
   std::vector<artifact::Entry> take_outdated(Selection& selection, const DownloadRecord& record,
                                              const artifact::Sparing& sparing);
-  Result<artifact::Delivered> download(const Selection& selection, const std::string& target,
-                                       bool shows_progress, artifact::Sparing sparing,
-                                       const DownloadRecord& record);
+  /// `files` are those of the selection that must be transferred.
+  Result<artifact::Delivered> download(const Selection& selection, std::vector<WantedFile> files,
+                                       const std::string& target, bool shows_progress,
+                                       artifact::Sparing sparing, const DownloadRecord& record);
   void record_downloaded(const Selection& selection, const artifact::Delivered& delivered,
                          DownloadRecord* origins);
   void allow_replacing_damaged(const std::string& target, artifact::Sparing& sparing) const;
@@ -122,6 +135,10 @@ class JobFiles {
   wire::Results results_;
   bool is_source_ = false;
   std::vector<std::string> directories_;
+  std::vector<wire::ResultFile> made_directories_;
+  std::vector<wire::ResultFile> removed_;
+  std::optional<std::shared_ptr<const JobFiles>> source_;
+  std::string program_;
   int caught_signal_ = 0;
   bool is_array_ = false;
   std::map<std::string, std::string> notices_;

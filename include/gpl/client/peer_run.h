@@ -31,11 +31,16 @@ struct Attachment {
   std::function<void(JobId)> on_submitted;  ///< may be empty
   bool follows_links = false;
   bool has_checkpoint = false;
-  bool expects_task_outputs = false;       ///< each task is meant to write a declared file
   bool cancels_on_interrupt = false;       ///< instead of passing SIGINT and SIGTERM to the job
   bool ends_with_client = false;           ///< it cannot be detached, and SIGHUP cancels it
   bool is_own = true;                      ///< this user chose its --out patterns
   std::vector<std::string> typed_outputs;  ///< see SubmissionRequest
+  bool is_submitted_directory = true;      ///< `target_folder` is where this user submitted it
+  bool downloads_changes = false;          ///< all of them, since there is no --out
+  /// The paths that must exist once the job has succeeded. They may have placeholders.
+  std::vector<std::string> required_outputs;
+  LineUse line_use = LineUse::argument;
+  std::string lines;  ///< the job's attachment, if the caller has it
 
   /// Else nobody follows what it writes: only its end is waited for.
   bool takes_output() const { return !shows_progress || !targets.task_folder.empty(); }
@@ -59,8 +64,8 @@ Result<RunReport> run_on_peer(Session& session, Submission& submission,
 Result<RunReport> attach_to(Session& session, JobId job, const Attachment& attachment,
                             const Voice& voice);
 
-/// Brings what --out names to the caller's folder, tells the peer that it has been, and says what
-/// stayed there. What could not be brought stays with the peer: Results::complete is false then.
+/// Downloads the job's changes to the caller's folder, reports that to the peer, and prints what
+/// stayed there. Results::complete is false if something that was wanted is missing.
 /// `staged`: the paths that the caller's tree had, ordered; nullptr: not known.
 Results settle_files(Session& session, const RunReport& report, const Attachment& attachment,
                      const std::vector<std::string>* staged, const Voice& voice);

@@ -27,6 +27,7 @@ struct Results {
       {};                           ///< that the job built; they are stored, but not in `kept`
   bool needs_follow_links = false;  ///< to download some of `kept`
   std::vector<artifact::Withheld> withheld = {};  ///< they are also in `kept`
+  int caught_signal = 0;                          ///< that ended the download
 };
 
 /// How a run went, by whomever it was run.
@@ -54,13 +55,14 @@ struct RunReport {
 /// across, `./` in front and '/' at the end allowed; a pattern that takes a folder takes all of it.
 bool matches_any(const std::vector<std::string>& patterns, const std::string& path);
 
-/// Brings what --out names of all that was made, and says what it could not, and which pattern
-/// takes nothing. `bring` writes files to the caller's folder. A job that failed to start gets no
-/// warning about its patterns. `bring` and the result get paths in the relative form.
+/// Downloads the files that `selects` accepts, and prints which ones it could not. `bring` writes
+/// files to the caller's folder, and sets `caught_signal` if it is interrupted. The functions and
+/// the result get paths in the relative form.
 Results bring_results(
     std::vector<artifact::Entry> made, const JobSpec& spec,
+    const std::function<bool(const std::string&)>& selects,
     const std::function<Result<artifact::Delivered>(const std::vector<artifact::Entry>&)>& bring,
-    const Voice& voice, bool failed_to_start = false);
+    const Voice& voice, const int& caught_signal);
 
 /// Of files that stayed where they were made: "1 new and 2 changed files". `staged`: the paths that
 /// the caller's tree had, in the stored form and ordered; nothing: not known.

@@ -59,6 +59,8 @@ struct JobRequest {
   std::vector<std::string> skipped_outputs = {};  ///< likewise
   std::uint64_t skipped_tasks = 0;                ///< by --skip-existing
   bool skips_all_tasks = false;
+  bool downloads_changes = false;                  ///< see client::Attachment
+  std::vector<std::string> required_outputs = {};  ///< likewise
 };
 
 /// Like `check_kind`, but ignores `checkpoint` and `preemptible`, which a submission checks later.

@@ -16,9 +16,11 @@
 #include "client/downloads/download_record.h"
 #include "client/downloads/known_files.h"
 #include "client/downloads/landing.h"
+#include "client/downloads/local_files.h"
 #include "client/downloads/piece_download.h"
 #include "client/downloads/replaced_downloads.h"
 #include "client/downloads/tail_download.h"
+#include "gpl/artifact/appended_text.h"
 #include "gpl/artifact/file_hashes.h"
 #include "gpl/artifact/path_patterns.h"
 #include "gpl/artifact/unnamed_environments.h"
@@ -71,7 +73,7 @@ bool is_named_like_a_log(const std::string& path) {
 }
 
 void note_delivery(const std::string& target, const std::vector<WantedFile>& wanted,
-                   const std::vector<artifact::Entry>& done) {
+                   const std::vector<artifact::Entry>& done, const std::string& program) {
   std::vector<artifact::Entry> finished;
   std::vector<artifact::Entry> unfinished;
   for (const artifact::Entry& file : done) {
@@ -80,8 +82,35 @@ void note_delivery(const std::string& target, const std::vector<WantedFile>& wan
                                                                                : finished)
         .push_back(file);
   }
-  record_delivered(target, finished);
-  record_delivered(target, unfinished, true);
+  record_delivered(target, finished, false, program);
+  record_delivered(target, unfinished, true, program);
+}
+
+std::vector<std::string> missing_task_directories(const std::string& target,
+                                                  const std::vector<WantedFile>& files) {
+  std::set<std::string> paths;
+  for (const WantedFile& file : files)
+    if (!file.listed->directory->empty()) paths.insert(target + "/" + *file.listed->directory);
+  std::erase_if(paths, [](const std::string& path) { return ::access(path.c_str(), F_OK) == 0; });
+  return {paths.begin(), paths.end()};
+}
+
+/// Removes from `arrived` the text that is now in its local file, and returns it as done. Text that
+/// cannot be appended stays, and is returned as failed.
+artifact::Delivered append_texts(const std::string& from, std::vector<artifact::Entry>& arrived,
+                                 const std::string& target, const artifact::Sparing& sparing) {
+  artifact::Delivered texts;
+  std::erase_if(arrived, [&](const artifact::Entry& file) {
+    const Result<bool> appended = artifact::append_text(from, file, target, sparing);
+    if (!appended.ok())
+      texts.failed.push_back(
+          {file, "has the text that the job appended to " + artifact::changed_path(file.path) +
+                     ". That file was left as it is, because " + appended.error().message});
+    else if (appended.value())
+      texts.done.push_back(file);
+    return appended.ok() && appended.value();
+  });
+  return texts;
 }
 
 /// Only the level of a stored path may lead upwards.
@@ -138,21 +167,33 @@ Result<JobFiles> JobFiles::ask(Session& session, wire::AskResults request,
   for (const wire::ResultFile& file : files)
     if (file.path.starts_with("../"))
       return Error{Code::denied, "the peer listed the invalid path " + in_quotes(file.path)};
-  std::vector<std::string> directories;
-  for (const wire::ResultFile& file : files)
-    if (file.is_folder && *request.source) directories.push_back(file.path);
-  // Directories are created with the files in them.
-  std::erase_if(files, [&](const wire::ResultFile& file) {
-    return file.is_folder || (tasks && !selects_id(*tasks, file.task));
-  });
-  results->files = std::move(files);
   JobFiles listing(session, request.job, std::move(*results));
+  listing.results_.files.clear();
+  for (wire::ResultFile& file : files) {
+    if (file.is_folder && *request.source)
+      listing.directories_.push_back(file.path);
+    else if (!tasks || selects_id(*tasks, file.task))
+      (file.is_folder     ? listing.made_directories_
+       : *file.is_removed ? listing.removed_
+                          : listing.results_.files)
+          .push_back(std::move(file));
+  }
+  std::erase_if(listing.made_directories_, std::not_fn(has_valid_local_path));
   listing.is_source_ = *request.source;
   listing.is_array_ = std::ranges::any_of(listing.listed(), [](const wire::ResultFile& file) {
     return file.task != TaskId{} || !file.directory->empty();
   });
-  listing.directories_ = std::move(directories);
   return listing;
+}
+
+const JobFiles* JobFiles::source() {
+  if (source_) return source_->get();
+  bool is_slow = false;
+  const posix::Timer timer = session_.loop().after(seconds(2), [&] { is_slow = true; });
+  Result<JobFiles> listing = ask(session_, {.job = job_, .task = std::nullopt, .source = true}, {},
+                                 [&] { return is_slow && caught_signal_ != 0; });
+  source_ = listing.ok() ? std::make_shared<const JobFiles>(std::move(listing).value()) : nullptr;
+  return source_->get();
 }
 
 void JobFiles::keep_only(const std::function<bool(const wire::ResultFile&)>& is_kept) {
@@ -161,9 +202,11 @@ void JobFiles::keep_only(const std::function<bool(const wire::ResultFile&)>& is_
 }
 
 void JobFiles::separate_tasks() {
-  for (wire::ResultFile& file : results_.files)
-    if (file.directory->empty() || is_node_id(file.task))
-      file.directory = std::to_string(job_.value) + "." + format_task_id(file.task);
+  removed_.clear();
+  for (auto* rows : {&results_.files, &made_directories_})
+    for (wire::ResultFile& file : *rows)
+      if (file.directory->empty() || is_node_id(file.task))
+        file.directory = std::to_string(job_.value) + "." + format_task_id(file.task);
 }
 
 std::vector<artifact::Entry> JobFiles::entries() const {
@@ -199,7 +242,7 @@ void JobFiles::exclude_delivered(const std::string& directory) {
     const bool has_shape = file.is_link
                                ? S_ISLNK(status.st_mode)
                                : S_ISREG(status.st_mode) && local.size_bytes == file.size_bytes;
-    if (has_shape) {
+    if (has_shape && stored->is_declared) {
       const Result<std::vector<std::string>> hash =
           artifact::hash_files(directory + "/" + path.substr(0, rest_at), {local});
       if (hash.ok() && hash.value().front() == stored->content) return true;
@@ -312,8 +355,10 @@ Result<artifact::Delivered> JobFiles::bring(const std::vector<artifact::Entry>& 
   for (const WantedFile& file : selection.files) files.push_back(entry_of(*file.listed, file.path));
   artifact::Sparing rules = sparing;
   allow_replacing_damaged(target, rules);
-  KnownFiles known(job_, session_, caught_signal_);
+  KnownFiles known(*this);
   known.apply_to(rules);
+  const std::vector<std::string> task_directories =
+      missing_task_directories(target, selection.files);
   std::map<std::string, std::string> notices;
   const auto write = [&](const artifact::DeliveryLevel& part) {
     Result<artifact::Delivered> written = bring_level(selection, part, shows_progress);
@@ -327,11 +372,16 @@ Result<artifact::Delivered> JobFiles::bring(const std::vector<artifact::Entry>& 
   };
   Result<artifact::Delivered> delivered = artifact::deliver_by_level(files, target, rules, write);
   known.record_edited();
+  record_task_directories(task_directories);
   notices_ = std::move(notices);
   if (delivered.ok()) {
     std::vector<artifact::Undelivered>& failed = delivered.value().failed;
     failed.insert(failed.begin(), selection.conflicts.begin(), selection.conflicts.end());
     warn_of_restarted_logs(selection);
+    for (artifact::Entry& file : delivered.value().done)
+      if (artifact::appended_text_of(file.path) &&
+          ::access(joined({target, file.path}, "/").c_str(), F_OK) != 0)
+        file.path = artifact::changed_path(file.path);
   }
   for (const auto& notice : notices_) warnings_.push_back(notice.second);
   return delivered;
@@ -352,11 +402,17 @@ Result<artifact::Delivered> JobFiles::bring_level(const Selection& all,
   const artifact::Sparing& sparing = part.sparing;
   DownloadRecord record(part.target);
   const std::vector<artifact::Entry> outdated = take_outdated(selection, record, sparing);
+  std::vector<WantedFile> absent = selection.files;
+  const std::vector<WantedFile> present = take_present_files(absent, part.target, sparing);
   Result<artifact::Delivered> delivered =
-      download(selection, part.target, shows_progress, sparing, record);
+      absent.empty()
+          ? artifact::Delivered()
+          : download(selection, std::move(absent), part.target, shows_progress, sparing, record);
   if (delivered.ok()) {
+    for (const WantedFile& file : present)
+      delivered.value().done.push_back(entry_of(*file.listed, file.path));
     if (!is_source_ && !sparing.gate.is_private_target)
-      note_delivery(part.target, selection.files, delivered.value().done);
+      note_delivery(part.target, selection.files, delivered.value().done, program_);
     const bool needs_record =
         (is_array_ || sparing.is_provisional) && !sparing.gate.is_private_target;
     record_downloaded(selection, delivered.value(), needs_record ? &record : nullptr);
@@ -367,14 +423,14 @@ Result<artifact::Delivered> JobFiles::bring_level(const Selection& all,
 }
 
 Result<artifact::Delivered> JobFiles::download(const Selection& selection,
+                                               std::vector<WantedFile> files,
                                                const std::string& target, bool shows_progress,
                                                artifact::Sparing sparing,
                                                const DownloadRecord& record) {
   // The peer chooses these names, so a pattern must not extend to whatever they contain.
-  sparing.gate.has_task_directories =
-      std::ranges::all_of(selection.files, [](const WantedFile& file) {
-        return !file.listed->directory->empty() && is_digit(file.path.front());
-      });
+  sparing.gate.has_task_directories = std::ranges::all_of(files, [](const WantedFile& file) {
+    return !file.listed->directory->empty() && is_digit(file.path.front());
+  });
   bool interrupted = false;
   const Result<posix::Signals> signals =
       posix::Signals::create(session_.loop(), {SIGINT, SIGTERM, SIGHUP}, [&](int number) {
@@ -390,7 +446,6 @@ Result<artifact::Delivered> JobFiles::download(const Selection& selection,
 
   artifact::WriteGate tail_gate(target, sparing.gate);
   TransferLine line(shows_progress);
-  std::vector<WantedFile> files = selection.files;
   const Result<std::vector<WantedFile>> extended =
       sparing.extends ? download_tails({session_, job_, target, landing.value().path(), sparing,
                                         tail_gate, line, interrupted},
@@ -426,6 +481,8 @@ Result<artifact::Delivered> JobFiles::download(const Selection& selection,
     may_resume = may_resume || failures[i]->code == Code::busy;
   }
   const std::string& from = landing.value().path();
+  artifact::Delivered texts;
+  if (!is_source_) texts = append_texts(from, arrived, target, sparing);
   const auto write =
       [&](const std::vector<artifact::Entry>& admitted) -> Result<artifact::Delivered> {
     if (!is_source_ && !sparing.extends) {
@@ -448,7 +505,9 @@ Result<artifact::Delivered> JobFiles::download(const Selection& selection,
   for (const artifact::Withheld& file : delivered.value().withheld)
     ::unlink((from + "/" + file.entry.path).c_str());
   if (interrupted) delivered.value().withheld.clear();
-  std::ranges::move(failed, std::back_inserter(delivered.value().failed));
+  delivered.value().done.append_range(texts.done);
+  delivered.value().failed.append_range(texts.failed);
+  delivered.value().failed.append_range(failed);
   if (may_resume && landing.value().keep_for_resuming())
     warnings_.push_back("the partial download is kept in " + landing.value().path() +
                         ". Run 'gpl get " + (is_source_ ? "--source " : "") + job_argument(job_) +

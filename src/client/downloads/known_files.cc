@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "gpl/artifact/file_hashes.h"
-#include "gpl/client/fetch.h"
 
 namespace gpl::client {
 namespace {
@@ -41,13 +40,8 @@ bool KnownFiles::is_in_source(const std::string& directory, const artifact::Entr
 
 void KnownFiles::list_source() {
   source_.emplace();
-  bool is_slow = false;
-  const posix::Timer timer = session_->loop().after(seconds(2), [&] { is_slow = true; });
-  const Result<JobFiles> listing =
-      JobFiles::ask(*session_, {.job = job_, .task = std::nullopt, .source = true}, {},
-                    [&] { return is_slow && *signal_ != 0; });
-  if (!listing.ok()) return;
-  for (const wire::ResultFile& file : listing.value().listed())
+  if (files_->source() == nullptr) return;
+  for (const wire::ResultFile& file : files_->source()->listed())
     if (const std::optional<wire::StoredFile>& stored = *file.stored)
       source_->emplace(source_key(file.path, file.is_link, file.size_bytes), stored->content);
 }

@@ -7,8 +7,7 @@
 
 #include "gpl/artifact/delivery.h"
 #include "gpl/client/delivered_files.h"
-#include "gpl/client/session.h"
-#include "gpl/core/id.h"
+#include "gpl/client/fetch.h"
 
 namespace gpl::client {
 
@@ -16,10 +15,8 @@ namespace gpl::client {
 /// the job received. A file is unknown if the records that identify it are lost or unreachable.
 class KnownFiles {
  public:
-  /// Requests the listing of the job's source when it first needs it, and waits only briefly once
-  /// `signal` is set. Both references must outlive the object.
-  KnownFiles(JobId job, Session& session, const int& signal)
-      : job_(job), session_(&session), signal_(&signal) {}
+  /// `files` must outlive the object.
+  explicit KnownFiles(JobFiles& files) : files_(&files) {}
 
   /// Sets Sparing::is_known, which refers to this object.
   void apply_to(artifact::Sparing& sparing);
@@ -32,9 +29,7 @@ class KnownFiles {
   bool is_in_source(const std::string& directory, const artifact::Entry& local);
   void list_source();
 
-  JobId job_;
-  Session* session_ = nullptr;
-  const int* signal_ = nullptr;
+  JobFiles* files_ = nullptr;
   DeliveredFiles delivered_;
   std::optional<std::multimap<std::string, std::string>> source_;  ///< hashes, by name and size
   std::vector<std::string> received_;                              ///< local paths

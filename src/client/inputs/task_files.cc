@@ -151,20 +151,4 @@ void warn_of_unequal_lists(Session& session, const SubmissionRequest& request, c
   }
 }
 
-void warn_of_tasks_without_output(JobId job, const Array& array,
-                                  const std::vector<wire::ResultFile>& files, const Voice& voice) {
-  std::set<TaskId> writers;
-  for (const wire::ResultFile& file : files)
-    if (!file.is_folder && *file.stored && (*file.stored)->is_declared)
-      writers.insert(array_task_of(file.task));
-  std::vector<TaskId> others;
-  for (const TaskRange& range : tasks_among(array, array.tasks))
-    for (TaskId task = range.first; task <= range.last; ++task.value)
-      if (!writers.contains(task)) others.push_back(task);
-  if (writers.empty() || others.empty()) return;
-  voice.complain("warning: " + counted(others.size(), "task") +
-                 " succeeded, but wrote nothing that --out names. See 'gpl logs " +
-                 job_argument(job) + "." + format_task_id(others.front()) + "'");
-}
-
 }  // namespace gpl::client

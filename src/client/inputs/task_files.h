@@ -26,8 +26,4 @@ std::vector<artifact::Entry> extract_task_files(std::vector<artifact::Entry>& en
 /// --after JOB:each pairs tasks by number, which the user of --each-file has not chosen.
 void warn_of_unequal_lists(Session& session, const SubmissionRequest& request, const Voice& voice);
 
-/// Requires that all tasks have succeeded. If none has a declared file, the caller says so.
-void warn_of_tasks_without_output(JobId job, const Array& array,
-                                  const std::vector<wire::ResultFile>& files, const Voice& voice);
-
 }  // namespace gpl::client

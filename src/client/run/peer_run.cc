@@ -9,14 +9,12 @@
 #include <optional>
 #include <utility>
 
-#include "client/inputs/task_files.h"
 #include "client/run/failed_prerequisites.h"
 #include "client/run/input_feed.h"
 #include "gpl/client/build_watch.h"
 #include "gpl/client/call_output.h"
 #include "gpl/client/current_queue.h"
 #include "gpl/client/failed_save.h"
-#include "gpl/client/fetch.h"
 #include "gpl/client/grid_status.h"
 #include "gpl/client/job_choice.h"
 #include "gpl/client/job_output.h"
@@ -129,7 +127,9 @@ RunReport settle(Session& session, RunReport report, const Attachment& attachmen
   if (report.interrupted && report.exit_status == 128 + SIGPIPE && !attachment.ends_with_client)
     return report;
   report.results = settle_files(session, report, attachment, staged, voice);
-  if (!report.results.complete && report.exit_status == 0) report.exit_status = 125;
+  if (report.results.complete || report.exit_status != 0) return report;
+  report.interrupted = report.results.caught_signal != 0;
+  report.exit_status = report.interrupted ? 128 + report.results.caught_signal : 125;
   return report;
 }
 
@@ -624,69 +624,6 @@ Result<RunReport> attach_to(Session& session, JobId job, const Attachment& attac
   if (!stayed.ok()) return std::move(stayed).error();
   attendance.add_empty_files();
   return settle(session, attendance.report(), attachment, nullptr, voice);
-}
-
-Results settle_files(Session& session, const RunReport& report, const Attachment& attachment,
-                     const std::vector<std::string>* staged, const Voice& voice) {
-  Results results;
-  const JobSpec& spec = attachment.spec;
-  // Without a private copy the results are where they were made.
-  if (spec.staging == StagingMode::none) return results;
-  if (report.made_nothing && spec.outputs.empty()) return results;
-  // It may be much, or the peer waits for who ran it.
-  posix::Timer told = session.loop().after(seconds(5), [&] {
-    voice.say("waiting for the output files of " + name_of_job(report.job) +
-              ". They are still being collected, or their peer is unreachable");
-  });
-  Result<JobFiles> made = JobFiles::ask(session, {report.job, std::nullopt, !report.lacks_output});
-  told.cancel();
-  if (!made.ok()) {
-    voice.complain("cannot list the job's output files: " + made.error().message);
-    results.complete = spec.outputs.empty();
-    return results;
-  }
-  const auto bring = [&](const std::vector<artifact::Entry>& wanted) {
-    Result<artifact::Delivered> brought = made.value().bring(
-        wanted, attachment.target_folder, attachment.on_terminal,
-        sparing_for_out(report.job, job_argument(report.job), attachment.taken_at,
-                        attachment.follows_links,
-                        attachment.is_own ? spec.outputs : std::vector<std::string>(),
-                        attachment.typed_outputs, attachment.target_folder));
-    for (const std::string& warning : made.value().take_warnings()) voice.complain(warning);
-    if (attachment.only_looks) return brought;
-    if (const Status reported = made.value().report_use(wire::FileUse::delivered); !reported.ok())
-      voice.complain("the files were downloaded, but the peer still lists them as kept: " +
-                     reported.error().message);
-    return brought;
-  };
-  std::vector<artifact::Entry> entries = made.value().entries();
-  if (spec.calls)
-    std::erase_if(entries, [](const artifact::Entry& entry) { return is_value_path(entry.path); });
-  results = bring_results(std::move(entries), spec, bring, voice, report.failed_to_start());
-  if (attachment.expects_task_outputs && attachment.array && report.exit_status == 0 &&
-      made.value().lacking().empty())
-    warn_of_tasks_without_output(report.job, *attachment.array, made.value().listed(), voice);
-  // The outcome of a lost job already names the machine, and no files were requested.
-  const auto is_interrupted = [](const wire::MissingFiles& row) {
-    return row.cause == wire::MissingFiles::Cause::interrupted;
-  };
-  const std::vector<wire::MissingFiles>& missing = made.value().missing();
-  const bool is_known =
-      spec.outputs.empty() && !missing.empty() && std::ranges::all_of(missing, is_interrupted);
-  if (!made.value().lacking().empty() && !is_known) {
-    voice.complain(made.value().lacking());
-    results.complete = results.complete && spec.outputs.empty();
-  }
-  report_environments(results.environments, job_argument(report.job), voice);
-  report_withheld(results.withheld, job_argument(report.job), voice);
-  if (results.kept.size() == results.withheld.size()) return results;
-  std::string words =
-      count_kept(results.kept, staged) + (results.kept.size() == 1 ? " was kept" : " were kept");
-  if (!report.peer.empty()) words += " on " + report.peer;
-  words += " (" + name_some(results.kept) + "). Fetch with 'gpl get " + job_argument(report.job) +
-           (results.needs_follow_links ? " --follow-links'" : "'");
-  voice.say(words + (spec.outputs.empty() ? ", or pass --out next time" : ""));
-  return results;
 }
 
 }  // namespace gpl::client

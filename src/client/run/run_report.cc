@@ -129,26 +129,18 @@ bool matches_any(const std::vector<std::string>& patterns, const std::string& pa
 
 Results bring_results(
     std::vector<artifact::Entry> made, const JobSpec& spec,
+    const std::function<bool(const std::string&)>& selects,
     const std::function<Result<artifact::Delivered>(const std::vector<artifact::Entry>&)>& bring,
-    const Voice& voice, bool failed_to_start) {
+    const Voice& voice, const int& caught_signal) {
   Results results;
   std::vector<artifact::Entry> wanted;
   for (artifact::Entry& entry : made) entry.path = relative_path(entry.path);
   const artifact::UnnamedEnvironments environments(made, spec.outputs);
   results.environments = environments.roots();
-  const artifact::PathPatterns declared(with_equivalent_patterns(spec.outputs));
   for (artifact::Entry& entry : made) {
     if (environments.contains(entry.path)) continue;
-    const bool named = declared.matches(entry.path);
-    (named ? wanted : results.kept).push_back(std::move(entry));
-  }
-  for (const std::string& pattern : spec.outputs) {
-    const artifact::PathPatterns spellings(with_equivalent_patterns({pattern}));
-    const bool found = std::any_of(wanted.begin(), wanted.end(), [&](const artifact::Entry& entry) {
-      return spellings.matches(entry.path);
-    });
-    if (!found && !failed_to_start && !(spec.calls && is_value_path(pattern)))
-      voice.say("--out '" + relative_path(pattern) + "' matches no new or changed file");
+    const bool is_wanted = selects(entry.path);
+    (is_wanted ? wanted : results.kept).push_back(std::move(entry));
   }
   if (wanted.empty()) return results;
   Result<artifact::Delivered> delivered = bring(wanted);
@@ -158,10 +150,11 @@ Results bring_results(
     results.kept.insert(results.kept.end(), wanted.begin(), wanted.end());
     return results;
   }
-  wait_for_space(delivered.value(), bring, voice);
+  if (caught_signal == 0) wait_for_space(delivered.value(), bring, voice);
   std::vector<std::string> failures;
   for (artifact::Undelivered& failed : delivered.value().failed) {
-    failures.push_back("output file " + failed.entry.path + " " + failed.reason);
+    if (caught_signal == 0)
+      failures.push_back("output file " + failed.entry.path + " " + failed.reason);
     results.complete = false;
     results.needs_follow_links = results.needs_follow_links || failed.is_behind_link;
     results.kept.push_back(std::move(failed.entry));
