@@ -15,7 +15,7 @@ gpl-data - show disk usage, and pin or remove cached job inputs
 Peers cache the files that jobs upload. Later jobs transfer only what changed, and prefer
 machines that already have their files.
 
-A peer keeps a job's inputs while the cluster has a record of the job, by default a week. It
+A peer keeps a job's inputs while the cluster has a record of the job; see *gpl-history*(1). It
 evicts other data after 30 days without use, and evicts the oldest while it holds more
 than 10 GiB.
 

@@ -199,8 +199,8 @@ Files from *--data*, _.git_ and gpl's own _.gpl_ are left out, unless a _PATTERN
 with their path. Inputs from other jobs are not part of the source. The project's files above
 the submitted directory need a _PATTERN_ such as _../lib_ or _.._; see PARENT DIRECTORIES.
 
-The peer that accepted a job keeps its source while the job is in the cluster's history,
-by default for a week after its end. A full disk removes the last copy only with
+The peer that accepted a job keeps its source while the job is in the cluster's history;
+see *gpl-history*(1). A full disk removes the last copy only with
 *evict_inputs* in *gpl.toml*(5). The source also expires with *gpl forget --everything*,
 *gpl data prune*, *gpl data rm* of the job's data, or when its holders leave the cluster.
 Jobs with *--no-stage*, and those that *gpl-leave*(1) has kept, have no source.

@@ -21,16 +21,18 @@ The outcome is "exited N", "signalled N", "timed out", "cancelled", "failed to s
 # CLUSTER HISTORY
 
 *gpl status --all* lists a cluster's jobs. The cluster keeps an ended job, with its logs and
-input files, until it exceeds *--keep* or *--keep-jobs*. Both limits are stored in the cluster,
-and also apply to jobs that have already ended. Lowering one deletes history permanently.
+input files, until it exceeds *--keep-jobs*, or *--keep* if an administrator has set that. Otherwise
+a job that is over a week old is deleted when a machine with its data needs the room: when that is out
+of disk space, or is the leader and has less than 10% and less than 10 GiB free. Both limits are stored
+in the cluster, and also apply to jobs that have already ended. Lowering one deletes history permanently.
 The private queue has its own limits.
 
 A job is kept beyond these limits while it has output files that *--out* has not delivered.
 Output files that were never downloaded are safe for *--keep* or a week, whichever is longer,
 even on a full disk. *gpl-forget*(1) deletes them earlier.
 
-A job with a checkpoint, or with a spawned value that nobody has read, is kept for *--keep*
-whatever *--keep-jobs* says. This applies to the newest 200,000 such jobs. Lowering
+A job with a checkpoint, or with a spawned value that nobody has read, is kept for *--keep*, or else
+a week, whatever *--keep-jobs* says. This applies to the newest 200,000 such jobs. Lowering
 *--keep-jobs* deletes those that exceed the new limit at that moment.
 
 Ages count a machine's uptime, and are checked once an hour. Every peer holds a summary of
@@ -42,7 +44,7 @@ each job in memory.
 	Print the cluster's limits instead of the jobs.
 
 *--keep* _DUR_
-	Keep ended jobs for _DUR_, from 1h to 3650d. The default is 7d. Only for administrators.
+	Keep ended jobs for _DUR_, from 1h to 3650d. By default, age alone deletes nothing. Only for administrators.
 
 *--keep-jobs* _N_
 	Keep a job until _N_ later jobs have ended, from 1000 to 200000. The default is 20000.
@@ -87,7 +89,8 @@ The object is {"schema": 1, "jobs": [...]}, in the order of the table. Each elem
 	The output files, as a list of {"path", "bytes"}. *bytes* is null for a symbolic link.
 
 With *--limits*, *--keep* or *--keep-jobs*, the object has *keep_ms*, *keep_jobs* and
-*keep_files_ms* instead of *jobs*.
+*keep_files_ms* instead of *jobs*. Without an administrator's age, *keep_ms* is the week that a
+full disk leaves.
 
 # EXIT STATUS
 

@@ -16,6 +16,7 @@ struct AgesScene {
   TemporaryFolder folder;
   Cluster cluster;
   std::optional<JobAges> ages;
+  std::vector<PeerId> short_of_space;
 
   AgesScene() {
     std::filesystem::create_directory(folder / "peer");
@@ -29,13 +30,16 @@ struct AgesScene {
     REQUIRE(cluster.state.find_job(job)->has_ended());
     return job;
   }
+  void limit_age_to_week() {
+    cluster.fine(command::SetHistoryLimits{HistoryLimits().age, {}, cluster.now(), true});
+  }
   void look(std::int64_t uptime_ms, const std::vector<JobId>& kept = {}) {
     REQUIRE(ages->look(cluster.state.freeze(), kept, {"boot", Instant{uptime_ms}}).ok());
   }
   std::size_t prune(const std::vector<JobId>& kept = {}) {
     peer::HistoryScan scan;
     for (bool has_more = true; has_more;) {
-      auto step = scan.next(cluster.state, *ages, [](JobId) { return false; });
+      auto step = scan.next(cluster.state, *ages, [](JobId) { return false; }, short_of_space);
       has_more = step.has_more;
       std::erase_if(step.jobs, [&](JobId job) { return std::ranges::count(kept, job) > 0; });
       if (!step.jobs.empty()) cluster.fine(command::Prune{std::move(step.jobs), cluster.now()});
@@ -46,8 +50,23 @@ struct AgesScene {
 
 }  // namespace
 
-TEST_CASE("a job is forgotten when a week of uptime has passed, whatever the dates say") {
+TEST_CASE("by default, an old job stays until a disk with its data is short of space") {
   AgesScene scene;
+  const JobId old = scene.ended(Instant{5});
+  scene.look(0);
+  scene.ended(Instant{6});
+  scene.look(400 * ages_day_ms);
+  CHECK(scene.prune() == 2);
+  scene.short_of_space = {PeerId{999}};
+  CHECK(scene.prune() == 2);
+  scene.short_of_space = {scene.cluster.state.find_job(old)->submitter.peer};
+  CHECK(scene.prune() == 1);
+  CHECK(scene.cluster.state.find_job(old) == nullptr);
+}
+
+TEST_CASE("a job is forgotten when its age in uptime has passed, whatever the dates say") {
+  AgesScene scene;
+  scene.limit_age_to_week();
   scene.ended(Instant{5});                   // by a clock that is decades behind
   scene.ended(Instant{1000 * ages_day_ms});  // by one that is ahead
   scene.look(0);
@@ -104,6 +123,7 @@ TEST_CASE("the cluster's history limit replaces the week") {
 
 TEST_CASE("what has just ended stays, also when it was dated before what is old") {
   AgesScene scene;
+  scene.limit_age_to_week();
   scene.ended(Instant{1000 * ages_day_ms});
   scene.look(0);
   const JobId fresh = scene.ended(Instant{5});
@@ -116,6 +136,7 @@ TEST_CASE("what has just ended stays, also when it was dated before what is old"
 
 TEST_CASE("ages outlive the process, and those of forgotten jobs whose files are here the job") {
   AgesScene scene;
+  scene.limit_age_to_week();
   const JobId first = scene.ended(Instant{5});
   const JobId second = scene.ended(Instant{6});
   scene.look(0, {second});

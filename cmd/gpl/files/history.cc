@@ -17,7 +17,7 @@ constexpr OptionRow history_rows[] = {
     {"quiet", Kind::flag, "", "Options:", "print only the job IDs"},
     {"limits", Kind::flag, "", "Cluster:", "show how long the cluster keeps ended jobs"},
     {"keep", Kind::value, "DUR", "Cluster:",
-     "keep ended jobs, their logs and their files for DUR (default: 7d; administrators only)"},
+     "keep ended jobs and their logs for DUR (default: while there is room; administrators only)"},
     {"keep-jobs", Kind::value, "N", "Cluster:",
      "keep at most N ended jobs without output files (default: 20000; administrators only)"},
     {"peers", Kind::value, peers_row.value, "Cluster:", peers_row.help},
@@ -135,7 +135,9 @@ int manage_history_limits(const Call& call) {
                           {"keep_jobs", limits.jobs},
                           {"keep_files_ms", file_retention(limits)}}));
   if (call.voice.is_quiet()) return 0;
-  return print("Ended jobs and their logs are kept for " + format_duration(limits.age) +
+  return print(std::string("Ended jobs and their logs are kept ") +
+               (limits.expires_by_age() ? "for " + format_duration(limits.age)
+                                        : "while the disks have room") +
                ", or until " + counted(limits.jobs, "later job") +
                " have ended.\nOutput files that were not downloaded are kept for at least " +
                format_duration(file_retention(limits)) + ", together with their jobs.\n");

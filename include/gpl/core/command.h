@@ -357,6 +357,7 @@ struct SetHistoryLimits {
   std::optional<Duration> age;
   std::optional<std::uint64_t> jobs;
   Instant at;
+  Added<bool> marks_age = {};  ///< sets HistoryLimits::is_age_set
   friend bool operator==(const SetHistoryLimits&, const SetHistoryLimits&) = default;
 };
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "gpl/core/added.h"
 #include "gpl/core/id.h"
 #include "gpl/core/result.h"
 #include "gpl/core/time.h"
@@ -48,7 +49,8 @@ struct RunRecord {
   bool is_truncated = false;  ///< tasks beyond `max_ranges` ranges are missing from `setups`
 };
 
-/// An ended job without output files is forgotten when it exceeds either limit.
+/// An ended job without output files is forgotten when it exceeds either limit. The default age
+/// applies only while a disk is short of space.
 struct HistoryLimits {
   static constexpr Duration min_age = seconds(3600);
   static constexpr Duration max_age = seconds(std::int64_t{3650} * 86400);
@@ -56,6 +58,9 @@ struct HistoryLimits {
   static constexpr std::uint64_t max_jobs = 200'000;
   Duration age = seconds(std::int64_t{7} * 86400);
   std::uint64_t jobs = 20'000;  ///< the number of jobs that ended later
+  Added<bool> is_age_set = {};  ///< not recorded by earlier releases
+
+  bool expires_by_age() const { return *is_age_set || age != HistoryLimits().age; }
   friend bool operator==(const HistoryLimits&, const HistoryLimits&) = default;
 };
 

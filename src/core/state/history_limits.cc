@@ -14,7 +14,8 @@ Status validate(const HistoryLimits& limits) {
 
 Status apply(State& state, const command::SetHistoryLimits& set, Effect& effect) {
   HistoryLimits& current = *state.counters.history;
-  const HistoryLimits limits{set.age.value_or(current.age), set.jobs.value_or(current.jobs)};
+  const HistoryLimits limits{set.age.value_or(current.age), set.jobs.value_or(current.jobs),
+                             *current.is_age_set || *set.marks_age};
   if (Status valid = validate(limits); !valid.ok()) return valid;
   effect.changed = limits != current;
   current = limits;

@@ -24,6 +24,14 @@ bool has_irreplaceable_item(const ClusterState& state, const JobRecord& job, Dur
          });
 }
 
+bool has_data_on(const JobRecord& job, PeerId peer) {
+  return job.submitter.peer == peer || std::ranges::contains(*job.input_copies, peer) ||
+         std::ranges::contains(*job.attempt_peers, peer, &JobWorker::id) ||
+         std::ranges::any_of(job.checkpoints, [&](const command::Checkpoint& saved) {
+           return std::ranges::contains(saved.holders, peer);
+         });
+}
+
 }  // namespace
 
 void HistoryScan::restart() {
@@ -35,7 +43,8 @@ void HistoryScan::restart() {
 }
 
 HistoryScan::Step HistoryScan::next(const ClusterState& state, const JobAges& ages,
-                                    const std::function<bool(JobId)>& is_value_fetched) {
+                                    const std::function<bool(JobId)>& is_value_fetched,
+                                    const std::vector<PeerId>& short_of_space) {
   constexpr std::size_t max_work = command::Prune::most_jobs;
   const ClusterState::Ends& ends = state.ends();
   const HistoryLimits& limits = state.history_limits();
@@ -58,19 +67,29 @@ HistoryScan::Step HistoryScan::next(const ClusterState& state, const JobAges& ag
       others_.push_back(last_seen_.second);
   }
 
+  const auto is_old = [&](JobId id) {
+    return (limits.expires_by_age() || !short_of_space.empty()) && ages.is_old(id, limits.age);
+  };
+  const auto has_expired = [&](const JobRecord* job) {
+    return job == nullptr || limits.expires_by_age() ||
+           std::ranges::any_of(short_of_space,
+                               [&](PeerId peer) { return has_data_on(*job, peer); });
+  };
   std::size_t work = step.jobs.size();
   for (; work < max_work && !calls_.empty(); ++work, calls_.pop_front()) {
     const auto [number, id] = calls_.front();
-    if (ends.rbegin()->first - number < limits.jobs && !ages.is_old(id, limits.age)) break;
-    step.jobs.push_back(id);
+    const bool is_surplus = ends.rbegin()->first - number >= limits.jobs;
+    if (!is_surplus && !is_old(id)) break;
+    if (is_surplus || has_expired(state.find_job(id))) step.jobs.push_back(id);
   }
   for (; work < max_work && !others_.empty(); ++work, others_.pop_front()) {
     const JobId id = others_.front();
-    if (others_.size() <= limits.jobs && !ages.is_old(id, limits.age)) break;
+    const bool is_surplus = others_.size() > limits.jobs;
+    if (!is_surplus && !is_old(id)) break;
     const JobRecord* job = state.find_job(id);
     if (job != nullptr && has_irreplaceable_item(state, *job, ages.of(id), is_value_fetched(id)))
       spared_.push_back(id);
-    else
+    else if (is_surplus || has_expired(job))
       step.jobs.push_back(id);
   }
   for (; spared_.size() > HistoryLimits::max_jobs; spared_.pop_front())

@@ -23,8 +23,10 @@ class HistoryScan {
 
   /// Skips jobs with an irreplaceable checkpoint or value, up to HistoryLimits::max_jobs of them.
   /// The caller must check for output files, whose use only their holders know.
+  /// `short_of_space` has the peers whose disks need the room of old jobs.
   Step next(const ClusterState& state, const JobAges& ages,
-            const std::function<bool(JobId)>& is_value_fetched);
+            const std::function<bool(JobId)>& is_value_fetched,
+            const std::vector<PeerId>& short_of_space);
   /// Starts a new pass, which still notices that the limit was lowered.
   void restart();
 

@@ -7,8 +7,10 @@
 
 #include "gpl/core/copies.h"
 #include "gpl/core/irreplaceable.h"
+#include "gpl/core/peer_view.h"
 #include "gpl/posix/allocator.h"
 #include "gpl/posix/clock.h"
+#include "peer/base/disk_space.h"
 
 namespace gpl::peer {
 namespace {
@@ -30,6 +32,17 @@ bool may_have_last_files(const ClusterState& state, const JobRecord& job, PeerId
                                                               !item.is_held_by(item.origin));
                              }) ||
          std::ranges::count(state.stored(job.id), peer, &StoredTasks::worker) > 0;
+}
+
+/// The leader knows the other disks only by their offers.
+std::vector<PeerId> peers_short_of_space(const ClusterState& state, const LocalPeer& local) {
+  std::vector<PeerId> peers;
+  for (const PeerId id : state.peers())
+    if (const PeerRecord& peer = *state.find_peer(id);
+        (!peer.down_at && !*peer.offer.ephemeral && peer.offer.closed == disk_full_word) ||
+        (id == local.identity.peer && DiskSpace::of(local.state_folder).is_under_pressure()))
+      peers.push_back(id);
+  return peers;
 }
 
 }  // namespace
@@ -101,8 +114,9 @@ void Housekeeping::prune() {
   const bool leads = state != nullptr && deps_.replicated.consensus().leads();
   if (!leads) scan_ = {};
   if (!leads || pruning_) return;
-  HistoryScan::Step step =
-      scan_.next(*state, ages_, [this](JobId job) { return deps_.results.is_value_fetched(job); });
+  HistoryScan::Step step = scan_.next(
+      *state, ages_, [this](JobId job) { return deps_.results.is_value_fetched(job); },
+      peers_short_of_space(*state, deps_.local));
   std::erase_if(step.jobs, [&](JobId job) {
     return state->find_job(job) == nullptr || deps_.results.has_kept(job);
   });

@@ -31,8 +31,9 @@ void set_quota(const UsageContext& context, ClientSession& session, const OpenQu
 
 void set_history_limits(const UsageContext& context, ClientSession& session,
                         const OpenQuestion& question, const wire::SetHistoryLimits& asked) {
-  propose_setting(context, session, question,
-                  command::SetHistoryLimits{asked.age, asked.jobs, posix::wall_clock()});
+  propose_setting(
+      context, session, question,
+      command::SetHistoryLimits{asked.age, asked.jobs, posix::wall_clock(), asked.age.has_value()});
 }
 
 void report_usage(ClientSession& session, const OpenQuestion& question,
