@@ -378,7 +378,7 @@ has the list *jobs*. Otherwise it has these keys:
 
 *output_copies*, *file_copies*
 	The smallest number of cluster members that hold the output, or the files, of any one
-	ended task. A second copy has only the files that *--out* names. 0 means that some are
+	ended task. Only complete copies count. 0 means that some are
 	lost. The value is null if no task left any, if the files were deleted, or if the job
 	was submitted before the whole cluster ran gpl 0.2.0.
 

@@ -123,10 +123,18 @@ TEST_CASE("results that their worker has deleted are not repaired") {
   CHECK(cluster.fetchers(CopyKind::files) == PeerList{lab1});
 }
 
-TEST_CASE("undeclared files are copied when their last holder leaves") {
+TEST_CASE("all files get a second copy, after the declared and the small ones") {
   Planning cluster;
   cluster.finish_on(lab2);
-  CHECK(cluster.fetchers(CopyKind::all_files).empty());
+  CHECK(copy_items(cluster.state, cluster.job(job1)).back().kind == CopyKind::all_files);
+  cluster.report(lab1, CopyKind::files, Holding::whole);
+  CHECK(cluster.fetchers(CopyKind::all_files) == PeerList{lab1});
+  CHECK(count_copies(cluster.state, cluster.job(job1))->files == 1);
+}
+
+TEST_CASE("files are handed over when their last holder leaves") {
+  Planning cluster;
+  cluster.finish_on(lab2);
   cluster.announce_leaving(lab2);
   CHECK(cluster.fetchers(CopyKind::all_files) == PeerList{lab1});
   cluster.report(lab1, CopyKind::all_files, Holding::whole);
@@ -141,7 +149,7 @@ TEST_CASE("undeclared files are copied when their last holder leaves") {
 TEST_CASE("an earlier attempt keeps its copies, also across a snapshot") {
   Planning cluster;
   cluster.finish_on(lab2, 1);
-  cluster.report(lab1, CopyKind::files, Holding::whole);
+  cluster.report(lab1, CopyKind::all_files, Holding::whole);
   cluster.finish_on(third);
   cluster.state = ClusterState::restore(cluster.parts()).value();
   const std::vector<StoredTasks> rows = cluster.state.stored_files(job1);
@@ -149,7 +157,7 @@ TEST_CASE("an earlier attempt keeps its copies, also across a snapshot") {
   CHECK(rows[0].worker == third);
   CHECK(rows[1].worker == lab2);
   CHECK(copies_of(rows[1], CopyKind::files) == PeerList{lab1});
-  cluster.report(lab1, CopyKind::files, Holding::whole);
+  cluster.report(lab1, CopyKind::all_files, Holding::whole);
   CHECK(count_copies(cluster.state, cluster.job(job1))->files == 2);
   cluster.fine(command::PeerForgotten{lab2, cluster.now()});
   CHECK(count_copies(cluster.state, cluster.job(job1))->files == 1);

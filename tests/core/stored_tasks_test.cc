@@ -134,7 +134,11 @@ TEST_CASE("copies are recorded, replaced, dropped, counted and pruned") {
   cluster.idle(cluster.copied(one, tasks(0, 3), What::files, lab1));
   cluster.idle(cluster.copied(one, tasks(4, 5), What::output, lab1));
   cluster.idle(cluster.copied(one, tasks(0, 3), What::files, lab3, true));
+  CHECK(counts() == CopyCounts{1, 1, output_and_files});
+  cluster.fine(cluster.copied(one, tasks(0, 3), What::all_files, lab1));
   CHECK(counts() == CopyCounts{1, 2, output_and_files});
+  cluster.fine(cluster.copied(one, tasks(0, 3), What::files, lab1, true));
+  cluster.fine(cluster.copied(one, tasks(0, 3), What::files, lab1));
   cluster.fine(cluster.copied(one, task(2), What::files, lab3));
   cluster.fine(cluster.copied(one, tasks(2, 3), What::files, lab1, true));
   CHECK(cluster.state.stored(job1) ==
@@ -146,6 +150,7 @@ TEST_CASE("copies are recorded, replaced, dropped, counted and pruned") {
   cluster.state = ClusterState::restore(cluster.parts(), migrate::rules_of_level).value();
   cluster.fine(cluster.copied(one, tasks(2, 3), What::files, lab1));
   CHECK(cluster.state.stored(job1).size() == 2);
+  cluster.fine(cluster.copied(one, tasks(0, 3), What::all_files, lab1));
   cluster.fine(command::PeerForgotten{lab2, cluster.now()});
   CHECK(counts() == CopyCounts{0, 1, output_and_files});
   cluster.fine(command::Prune{{job1}, cluster.now()});

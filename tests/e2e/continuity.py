@@ -1,4 +1,6 @@
 """A cluster of one worker, and the files in its user's directory."""
+import contextlib
+
 from cluster import Cluster
 from members import ok
 
@@ -11,6 +13,22 @@ def one_worker(gpl, tmp_path_factory):
 def blocker(node):
     """Returns a job that stays queued. One with --after JOB:any waits until it is cancelled."""
     return ok(node, "submit", "--allow-pending", "--no-stage", "--label", "absent=1", "--", "true")
+
+
+@contextlib.contextmanager
+def without_copies(*nodes):
+    """A file in place of the directory of second copies stands for a disk without room."""
+    paths = [node.state() / "copies" for node in nodes]
+    for path in paths:
+        path.mkdir(exist_ok=True)
+        path.rename(path.with_suffix(".aside"))
+        path.write_text("")
+    try:
+        yield
+    finally:
+        for path in paths:
+            path.unlink()
+            path.with_suffix(".aside").rename(path)
 
 
 def shell(script):

@@ -8,6 +8,7 @@ import tempfile
 import pytest
 from cluster import Cluster
 from conftest import TIME_SCALE, eventually, make_git
+from continuity import without_copies
 from fake_gpus import add_gpu_node
 from gates import Gate
 from machines import cluster, machines
@@ -106,12 +107,13 @@ def test_without_the_worker_copies_are_read_and_anything_else_fails_the_command(
         gate = Gate(run)
         worse = with_files(home, ['{"loss": 3}'], "--on", "lab1")
         copied = with_files(home, ['{"loss": 2}'], "--on", "lab2", "--out", "m")
-        best = with_files(home, ['{"loss": 1}'], "--on", "lab2")
         saved = home.submit("--on", "lab2", "--checkpoint", "state", "--checkpoint-every", "1s", "--", "sh", "-c",
                             f"mkdir -p state; cp 0 state/m; {gate.wait}")
         eventually(lambda: home.job(copied)["file_copies"] == 2 and b"lab1 and lab2" in home("status", saved).stdout
                    .replace(b"lab2 and lab1", b"lab1 and lab2"))
-        worker.lose()
+        with without_copies(home):
+            best = with_files(home, ['{"loss": 1}'], "--on", "lab2")
+            worker.lose()
         assert losses(compare(home, worse, copied, *BY_LOSS)) == [2, 3]
         done = home("compare", worse, best, *BY_LOSS, "--limit", 1, "--quiet", text=True)
         assert done.returncode == 1

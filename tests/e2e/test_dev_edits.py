@@ -47,12 +47,12 @@ def test_edits_outlive_their_machine_and_a_large_file_is_named(lab, has_ended):
     assert (home.place.work / "train.py").read_text() == "edited\n"
 
 
-def test_many_smaller_files_do_not_displace_an_edit(lab):
+def test_all_files_of_an_ended_session_get_a_copy(lab):
     home, _ = lab
     with Session(home.place, "--on", "lab2") as session:
         session("mkdir data; truncate -s 1M $(seq -f data/%g 70); yes edited | head -c 1100000 > notebook")
     eventually(lambda: list(home.state().glob("copies/*/files/notebook")))
-    assert len(list(home.state().glob("copies/*/files/data/*"))) <= 62
+    eventually(lambda: len(list(home.state().glob("copies/*/files/data/*"))) == 70)
 
 
 def test_the_copy_replaces_an_edit_that_a_power_cut_has_emptied(gpl, tmp_path):

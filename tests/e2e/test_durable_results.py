@@ -10,6 +10,7 @@ import pytest
 from capabilities import needs
 from cluster import Cluster
 from conftest import eventually
+from continuity import without_copies
 
 pytestmark = needs("uts_namespace")
 
@@ -65,11 +66,12 @@ def test_out_leaves_the_stored_file_and_get_restores_only_a_missing_or_damaged_o
 
 
 def test_a_damaged_file_is_named_and_not_delivered(nodes):
-    home, worker, _ = nodes
-    job = finished(home, worker, "--", "sh", "-c", "echo right > rots; echo fine > stays; echo x > vanishes")
-    stored(worker, "rots").write_text("wrong\n")
-    stored(worker, "vanishes").unlink()
-    done = home("get", str(job))
+    home, worker, third = nodes
+    with without_copies(home, third):
+        job = finished(home, worker, "--", "sh", "-c", "echo right > rots; echo fine > stays; echo x > vanishes")
+        stored(worker, "rots").write_text("wrong\n")
+        stored(worker, "vanishes").unlink()
+        done = home("get", str(job))
     assert done.returncode == 1
     assert b"rots is damaged" in done.stderr and b"vanishes is damaged" in done.stderr
     assert os.listdir(home.place.work) == ["stays"]
@@ -80,7 +82,7 @@ def test_a_damaged_original_is_fetched_from_its_second_copy(nodes):
     home, _, third = nodes
     job = finished(home, home, "--out", "twice", "--", "sh", "-c", "echo right > twice")
     await_copies(home, job, 2)
-    assert b"--out files on 2 machines" in home("status", str(job)).stdout
+    assert b"files on 2 machines" in home("status", str(job)).stdout
     assert home.job(job)["kept_files"] == 1
     eventually(lambda: third("status", str(job)).returncode == 0)
     await_copies(third, job, 2)
@@ -126,31 +128,30 @@ def test_tasks_that_write_the_same_content_to_one_path_do_not_clash(nodes):
 
 # Last, because it destroys a machine.
 
-def test_declared_files_outlive_their_worker_and_the_others_are_named(nodes):
+def test_files_outlive_their_worker_and_those_without_a_copy_are_named(nodes):
     home, worker, third = nodes
     single = finished(home, worker, "--out", "model.pt", "--", "sh", "-c", "echo w > model.pt; echo l > notes.txt")
-    declared = finished(home, worker, "--array", "0-3", "--out", "r*", "--", "sh", "-c", "t=$GPL_TASK_ID; echo $t >r$t")
-    undeclared = finished(home, worker, "--array", "0-3", "--", "sh", "-c", "t=$GPL_TASK_ID; [ $t = 0 ] || echo >u$t")
-    for job in (single, declared):
+    copied = finished(home, worker, "--array", "0-3", "--", "sh", "-c", "t=$GPL_TASK_ID; echo $t >r$t")
+    for job in (single, copied):
         await_copies(home, job, 2)
     assert third("peers", "drain").returncode == 0  # Otherwise it repairs the copies before they are counted.
-    worker.lose()
+    with without_copies(home):
+        lost = finished(home, worker, "--array", "0-3", "--", "sh", "-c", "t=$GPL_TASK_ID; [ $t = 0 ] || echo >u$t")
+        worker.lose()
     shutil.rmtree(worker.state())
     eventually(lambda: home("peers", "forget", worker.name).returncode == 0, 60, "that the worker can be removed")
     eventually(lambda: worker.name not in third.peers(), 20)
 
     work = third.place.work
-    assert third("get", str(single), "model.pt").returncode == 0
-    assert (work / "model.pt").read_text() == "w\n"
-    done = third("get", str(single))
-    assert done.returncode == 1 and f"notes.txt is lost with {worker.name}".encode() in done.stderr
-    assert third("get", str(declared)).returncode == 0
+    assert third("get", str(single)).returncode == 0
+    assert (work / "model.pt").read_text() + (work / "notes.txt").read_text() == "w\nl\n"
+    assert third("get", str(copied)).returncode == 0
     assert [(work / f"r{task}").read_text() for task in range(4)] == ["0\n", "1\n", "2\n", "3\n"]
-    done = third("get", str(undeclared))
+    done = third("get", str(lost))
     assert done.returncode == 1
-    assert f"tasks 1-3 of job {undeclared} are lost with {worker.name}".encode() in done.stderr
-    assert [third.job(job)["file_copies"] for job in (single, undeclared)] == [1, 0]
+    assert f"tasks 1-3 of job {lost} are lost with {worker.name}".encode() in done.stderr
+    assert [third.job(job)["file_copies"] for job in (single, lost)] == [1, 0]
     assert third("peers", "resume").returncode == 0
-    await_copies(third, declared, 2)  # The repaired copy must not count again.
-    eventually(lambda: third.job(declared)["kept_files"] == 4, 20)
-    assert third.job(declared)["where"] == [worker.name]
+    await_copies(third, copied, 2)  # The repaired copy must not count again.
+    eventually(lambda: third.job(copied)["kept_files"] == 4, 20)
+    assert third.job(copied)["where"] == [worker.name]

@@ -151,6 +151,19 @@ def test_second_copies_and_checkpoints_are_kept_without_disk_space(small_cluster
     assert "ck/large" in ok(home, "ls", "--local", "last")
 
 
+def test_small_files_get_a_copy_although_a_large_one_does_not_fit(small_cluster):
+    [home] = small_cluster.nodes
+    worker = add_worker(small_cluster)
+    fill_disk(home, 100 << 20)
+    job = finish(home, "echo m > model; yes | head -c 60M > large", "--on", "lab2")
+    eventually(lambda: "not enough free disk space" in home.log.read_text(), 30)
+    small_cluster.quiesce()
+    assert home.job(job)["file_copies"] == 1
+    worker.lose()
+    assert downloaded(home, job, "model") == {"model": "m"}
+    assert "large" in refused(home, "get", job)
+
+
 def test_the_files_of_a_job_that_filled_the_disk_are_kept(small_cluster):
     [node] = small_cluster.nodes
     finish(node, "echo m > model; cat /dev/zero > large 2> /dev/null; true")

@@ -3,6 +3,7 @@ import pytest
 from capabilities import needs
 from cluster import Cluster
 from conftest import eventually
+from continuity import without_copies
 from members import ok, refused
 
 pytestmark = needs("uts_namespace")
@@ -124,9 +125,10 @@ def test_a_job_waits_for_its_input_in_the_queue_and_names_the_machine(cluster):
     [lab1] = cluster.nodes
     lab2 = cluster.add()
     cluster.settle()
-    producer = lab1.submit("--on", "lab2", "--", "sh", "-c", "echo data > mid")
-    ok(lab1, "wait", producer)
-    lab2.stop()
+    with without_copies(lab1):
+        producer = lab1.submit("--on", "lab2", "--", "sh", "-c", "echo data > mid")
+        ok(lab1, "wait", producer)
+        lab2.stop()
     job = lab1.submit("--on", "lab1", "--data", f"{producer}:mid", "--", "cat", "mid")
 
     def is_explained():

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "gpl/core/copies.h"
+#include "gpl/core/irreplaceable.h"
 #include "sim/operator.h"
 #include "sim/scenarios.h"
 #include "sim/stage.h"
@@ -88,14 +89,15 @@ class CopyLab {
   }
 
   /// The invariant, judged by the disks: returns an item that has too few holders, or "".
-  std::string find_exposed_item(bool includes_undeclared) {
+  std::string find_exposed_item(bool includes_call_values) {
     for (const CopyItem& item : items()) {
-      const bool is_declared = item.kind != CopyKind::all_files;
-      if (!is_declared && !includes_undeclared) continue;
+      const bool is_call_value =
+          item.kind == CopyKind::all_files && is_attached_call(*state().find_job(item.job));
+      if (is_call_value && !includes_call_values) continue;
       for (TaskId task = item.tasks.first; task <= item.tasks.last; ++task.value) {
         const auto holders = std::ranges::count_if(
             state().peers(), [&](PeerId peer) { return has(peer, item, task); });
-        if (holders < (is_declared ? 2 : 1))
+        if (holders < (is_call_value ? 1 : 2))
           return "task " + std::to_string(task.value) + " of job " +
                  std::to_string(item.job.value) + " has " + std::to_string(holders) + " holders";
       }

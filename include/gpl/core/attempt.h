@@ -220,7 +220,7 @@ struct GpuIdleness {
 struct TaskResults {
   bool has_output = false;          ///< standard output or standard error
   bool has_files = false;           ///< output files
-  bool has_declared_files = false;  ///< output files that `--out` names, which get a second copy
+  bool has_declared_files = false;  ///< output files that `--out` names
   Added<PeerId> holder = {};        ///< the permanent peer to which an ephemeral worker handed them
   /// The output files have at least `bytes_of_size_class`. It is coarse, so that tasks share rows.
   Added<std::uint8_t> size_class = {};

@@ -105,7 +105,7 @@ struct StoredTasks {
   PeerId files_copy = {};   ///< the same for the files
   Added<MoreCopies> more_output = {};  ///< besides `output_copy`
   Added<MoreCopies> more_files = {};   ///< besides `files_copy`
-  Added<MoreCopies> all_files = {};    ///< those of the files' copies that have the undeclared ones
+  Added<MoreCopies> all_files = {};    ///< those of the files' copies that lack none
   Added<std::uint32_t> setup = {};     ///< as in PlacedTasks
   friend bool operator==(const StoredTasks&, const StoredTasks&) = default;
 };
@@ -472,8 +472,6 @@ class ClusterState {
   std::vector<Dependency> blocked_by(JobId id) const;
   /// Whether a job that has not ended depends on this one.
   bool has_dependents(JobId id) const;
-  /// Whether a job with tasks that have not started takes an input from this one.
-  bool has_queued_consumer(JobId id) const;
   /// Whether the job may be unable to end until another job gets a GPU: one that it submitted, a
   /// service that it uses, or anything that those wait for. Requires a known job.
   bool waits_for_gpu_job(JobId id) const;

@@ -46,7 +46,8 @@ struct CopyItem {
 
 /// The job's inputs, while it has not ended, and then its checkpoints.
 std::vector<CopyItem> tree_items(const ClusterState& state, const JobRecord& job);
-/// The job's items among these tasks. The time is linear in their StoredTasks rows.
+/// The job's items among these tasks, in the order in which to copy them. The time is linear in
+/// their StoredTasks rows.
 std::vector<CopyItem> copy_items(const ClusterState& state, const JobRecord& job,
                                  std::optional<TaskRange> among = {});
 
@@ -115,7 +116,7 @@ struct CopyCounts {
   friend bool operator==(const CopyCounts&, const CopyCounts&) = default;
 };
 
-/// Unreachable members count, and so do the declared files of earlier attempts. Returns nothing if
+/// Unreachable members count, and so do earlier attempts with declared files. Returns nothing if
 /// the job has no rows, or if no task left anything. The time is linear in the
 /// job's StoredTasks rows. An array has one row for each assignment, which is about two seconds of
 /// work, and more if adjacent tasks differ in results.

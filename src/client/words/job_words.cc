@@ -192,8 +192,7 @@ void add_description(const wire::JobSummary& summary, Lines& lines) {
 std::string format_copies(const wire::JobCopies& copies) {
   std::vector<std::string> parts;
   for (const auto& [what, count] :
-       {std::pair("logs", copies.output),
-        std::pair(copies.files > 1U ? "--out files" : "files", copies.files)}) {
+       {std::pair("logs", copies.output), std::pair("files", copies.files)}) {
     if (!count) continue;
     parts.push_back(*count == 0 ? std::string(what) + " lost, at least in part"
                                 : what + (" on " + counted(*count, "machine")));
@@ -212,7 +211,12 @@ std::string signal_words(int number) {
 std::string outcome_words(const Outcome& outcome) {
   return std::visit(
       Overloaded{
-          [](const Exited& exited) { return "exited with code " + std::to_string(exited.code); },
+          [](const Exited& exited) {
+            return exited.withheld->empty()
+                       ? "exited with code " + std::to_string(exited.code)
+                       : "was stopped, because it needs " + in_quotes(*exited.withheld) +
+                             ". Pass that to --data, or list it in .gplignore";
+          },
           [](const Signalled& ended) {
             if (const auto& exceeded = *ended.exceeded)
               return format_cause(*exceeded) + " (" + format_amounts(*exceeded) + ")";

@@ -23,7 +23,6 @@
 #include "core/state/state.h"
 #include "core/state/state_change.h"
 #include "core/state/stored_tasks.h"
-#include "gpl/core/consumers.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
 
@@ -240,15 +239,6 @@ std::vector<Dependency> ClusterState::blocked_by(JobId id) const {
 }
 
 bool ClusterState::has_dependents(JobId id) const { return state_->index.has_dependents(id); }
-
-bool ClusterState::has_queued_consumer(JobId id) const {
-  const auto& dependents = state_->index.dependents;
-  for (auto at = dependents.lower_bound({id, JobId{}}); at != dependents.end() && at->first == id;
-       ++at)
-    if (const JobRecord& job = *find_job(at->second); job.waiting_count > 0 && consumes(job, id))
-      return true;
-  return false;
-}
 
 bool ClusterState::waits_for_gpu_job(JobId id) const {
   std::set<JobId> seen;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "gpl/core/consumers.h"
+#include "gpl/core/irreplaceable.h"
 #include "gpl/core/peer_view.h"
 #include "gpl/core/prng.h"
 
@@ -209,12 +210,12 @@ std::vector<CopyItem> copy_items(const ClusterState& state, const JobRecord& job
                 [&](const CopyItem& item) { return among && !among->contains(item.tasks.first); });
   for (const StoredTasks& row : state.stored(job.id, among))
     if (row.results.has_output) items.push_back(result_item(state, row, CopyKind::output, true));
-  const std::vector<StoredTasks> rows = state.stored_files(job.id, among);
-  const bool is_needed = !rows.empty() && state.has_queued_consumer(job.id);
-  for (const StoredTasks& row : rows) {
-    items.push_back(result_item(state, row, CopyKind::all_files, is_needed));
-    if (row.results.has_declared_files)
+  // The value of an attached call goes straight to its caller.
+  const bool is_kept = !is_attached_call(job) || state.has_dependents(job.id);
+  for (const StoredTasks& row : state.stored_files(job.id, among)) {
+    if (is_kept || row.results.has_declared_files)
       items.push_back(result_item(state, row, CopyKind::files, true));
+    items.push_back(result_item(state, row, CopyKind::all_files, is_kept));
   }
   return items;
 }
@@ -308,11 +309,11 @@ std::optional<CopyCounts> count_copies(const ClusterState& state, const JobRecor
   };
   for (const StoredTasks& row : state.stored(job.id)) {
     if (row.results.has_output) lower(row, CopyKind::output, counts.output, counts.left.has_output);
-    if (row.results.has_files) lower(row, CopyKind::files, counts.files, counts.left.has_files);
+    if (row.results.has_files) lower(row, CopyKind::all_files, counts.files, counts.left.has_files);
   }
   for (const StoredTasks& row : *job.earlier_attempts)
     if (row.results.has_declared_files)
-      lower(row, CopyKind::files, counts.files, counts.left.has_files);
+      lower(row, CopyKind::all_files, counts.files, counts.left.has_files);
   if (counts.left == TaskResults{}) return std::nullopt;
   return counts;
 }

@@ -23,19 +23,9 @@ Holding holding_of_copy(const AttemptResults* copy, CopyKind kind) {
   };
   if (copy == nullptr || (kind == CopyKind::all_files && has(FilePresence::not_copied)))
     return Holding::absent;
-  // Dropping its declared files would also take the others off the record, and may lose them.
+  // Dropping this item would also take all files off the record, and may lose them.
   if (kind == CopyKind::files && copy->has_all_files) return Holding::whole;
   return has(FilePresence::damaged) ? Holding::damaged : Holding::whole;
-}
-
-bool stores_any(const AttemptResults& results, CopyKind kind) {
-  for (std::size_t file = 0; file < results.files.size(); ++file) {
-    const std::optional<wire::StoredFile>& stored = *results.files[file].stored;
-    if (results.presence[file] == FilePresence::stored &&
-        (kind == CopyKind::all_files || !stored || stored->is_declared))
-      return true;
-  }
-  return false;
 }
 
 bool is_all_fetched(const AttemptResults& results) {
@@ -66,7 +56,9 @@ Holding FileCopies::holding(const CopyItem& item, TaskId task) const {
     const Holding copy = holding_of_copy(results, item.kind);
     return copy != Holding::whole && arriving_.contains(attempt) ? Holding::arriving : copy;
   }
-  if (results != nullptr) return stores_any(*results, item.kind) ? Holding::whole : Holding::absent;
+  if (results != nullptr)
+    return std::ranges::contains(results->presence, FilePresence::stored) ? Holding::whole
+                                                                          : Holding::absent;
   const LocalAttempt* own = deps_.attempts.find(attempt);
   const bool may_collect = !deps_.attempts.complete() || (own != nullptr && !own->collected);
   return may_collect ? Holding::unknown : Holding::absent;
@@ -93,7 +85,7 @@ void FileCopies::start_transfers() {
         transfer.attempts.insert(attempts.extract(attempts.begin()));
       transfer.copy = std::make_unique<ResultCopy>(
           deps_.copy,
-          route.kind == CopyKind::files ? ResultCopy::Kind::declared : ResultCopy::Kind::all,
+          route.kind == CopyKind::files ? ResultCopy::Kind::first : ResultCopy::Kind::all,
           ResultCopy::Origin{route.job, route.worker, route.source}, transfer.attempts,
           [this, job = route.job](const Status& status) { finished(job, status); });
     }

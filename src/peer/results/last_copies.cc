@@ -18,7 +18,6 @@ std::string name_of_copy(const JobRecord& job, CopyKind kind, std::vector<TaskRa
                            : "the input files and secrets") +
            " of " + name_of_job(job.id);
   const char* what = kind == CopyKind::output       ? "the output of "
-                     : kind == CopyKind::files      ? "the --out files of "
                      : kind == CopyKind::checkpoint ? "the checkpoint of "
                                                     : "output files of ";
   return what + describe_tasks(job, merge_task_ranges(std::move(tasks)));
@@ -49,7 +48,9 @@ void LastCopies::add(const ClusterState& state, const JobRecord& job) {
     if (task > item.tasks.last) continue;
     count_ += item.tasks.count();
     outlook_ = outlook_ == HandOverState::done ? progress : std::min(outlook_, progress);
-    if (!has_other_holder(state, item, self_)) lost[item.kind].push_back(item.tasks);
+    // The item with all files includes these.
+    if (item.kind != CopyKind::files && !has_other_holder(state, item, self_))
+      lost[item.kind].push_back(item.tasks);
   }
   if (lost.empty()) return;
   const bool is_consumed = has_consumer(state, job.id);

@@ -208,9 +208,8 @@ void Replicator::tick() {
     if (job->has_ended()) continue;
     const TaskId task = tasks_of(job->description->shape).first;
     schedule(job->id, {task, task});
-    if (job->waiting_count > 0)
-      for (const JobInput& input : *job->description->spec.inputs)
-        for (const JobId producer : jobs_of(input)) schedule(producer, all_task_ids);
+    for (const JobInput& input : *job->description->spec.inputs)
+      for (const JobId producer : jobs_of(input)) schedule(producer, all_task_ids);
   }
   // A new result gets until the next tick for its copy, so that it does not count meanwhile.
   for (const JobId id : changed_jobs_)
@@ -235,7 +234,8 @@ void Replicator::count(JobId id) {
   if (job == nullptr || is_alone(*state)) return;
   std::uint64_t singles = 0;
   for (const CopyItem& item : items_of(*state, *job, {}))
-    if (item.wanted > 1 && item.holders.size() == 1) singles += item.tasks.count();
+    if (item.kind != CopyKind::files && item.wanted > 1 && item.holders.size() == 1)
+      singles += item.tasks.count();
   if (singles > 0) singles_.emplace(id, singles);
   single_copies_ += singles;
 }

@@ -20,6 +20,8 @@ namespace {
 
 constexpr Duration copy_source_timeout = seconds(60);
 constexpr std::uint64_t max_copy_listing_bytes = std::uint64_t{2} << 30U;
+/// Larger files wait for the next transfer, so that they do not delay the others.
+constexpr std::uint64_t max_small_files_bytes = std::uint64_t{256} << 20U;
 
 bool is_valid_listing(const AttemptResults& copy) {
   const auto is_valid = [&](const wire::ResultFile& file) {
@@ -103,7 +105,10 @@ std::map<Fence, AttemptResults> ResultCopy::group_by_attempt(const wire::Results
     copy.has_all_files = kind_ == Kind::all || (old != nullptr && old->has_all_files);
     const bool is_kept = has_already(file);
     if (is_kept) kept_[file.attempt].insert(copy.files.size());
-    if (!stored.is_declared && kind_ == Kind::declared && !copy.has_all_files)
+    const bool can_wait = !stored.is_declared && kind_ == Kind::first && !copy.has_all_files;
+    if (can_wait && !is_kept && !stored.holders.empty())
+      optional_[file.attempt].push_back(copy.files.size());
+    if (can_wait && !is_kept)
       copy.presence.push_back(FilePresence::not_copied);
     else if (is_kept || !stored.holders.empty())
       copy.presence.push_back(FilePresence::stored);
@@ -142,9 +147,10 @@ void ResultCopy::plan(const wire::Results& last_page) {
       status_ = Error{Code::too_large, "they have expired, and disk space is short"};
       return;
     }
-    std::erase_if(by_attempt, [](const auto& each) {
+    std::erase_if(by_attempt, [this](const auto& each) {
       return std::ranges::count(each.second.presence, FilePresence::damaged) > 0 ||
-             std::ranges::count(each.second.presence, FilePresence::stored) == 0;
+             (std::ranges::count(each.second.presence, FilePresence::stored) == 0 &&
+              !optional_.contains(each.first));
     });
   } else if (by_attempt.size() != attempts_.size()) {
     status_ = Error{Code::not_found, "the worker did not list the files of every attempt"};
@@ -164,6 +170,23 @@ void ResultCopy::plan(const wire::Results& last_page) {
       copies_.push_back(std::move(copy));
     }
   }
+  if (kind_ == Kind::first) add_small_files(planned_bytes);
+}
+
+void ResultCopy::add_small_files(std::uint64_t planned_bytes) {
+  std::vector<std::pair<std::uint64_t, FilePresence*>> by_size;
+  for (AttemptResults& copy : copies_)
+    for (const std::size_t file : optional_[copy.attempt])
+      by_size.emplace_back(copy.files[file].size_bytes, &copy.presence[file]);
+  std::ranges::stable_sort(by_size, {}, [](const auto& each) { return each.first; });
+  const DiskSpace space = DiskSpace::of(deps_.download.local.state_folder);
+  for (std::uint64_t added = 0; const auto& [bytes, presence] : by_size) {
+    added += bytes;
+    if (added > max_small_files_bytes || !space.has_room_for_copy(planned_bytes + added)) break;
+    *presence = FilePresence::stored;
+  }
+  for (AttemptResults& copy : copies_)
+    copy.has_all_files = !std::ranges::contains(copy.presence, FilePresence::not_copied);
 }
 
 void ResultCopy::download() {

@@ -32,9 +32,9 @@ class ResultCopy {
     const DiskReserve& disk;
   };
   enum class Kind : std::uint8_t {
-    /// The declared files, within the disk budget for copies. Attempts for which the source lacks
-    /// one are skipped, and are no error.
-    declared,
+    /// The declared files, and then the smallest others, within the disk budget for copies.
+    /// Attempts for which the source lacks a declared file are skipped, and are no error.
+    first,
     /// All files that the source still has, within the same budget.
     all,
     /// All files that the worker has, as long as the disk has room. They become the originals.
@@ -63,6 +63,7 @@ class ResultCopy {
   bool has_lost_kept_files(const Fence& attempt);
   bool has_room(std::uint64_t bytes) const;
   void plan(const wire::Results& last_page);
+  void add_small_files(std::uint64_t planned_bytes);
   void download();
   void seal(const transfer::Failures& failures);
   void finish(const Status& status);
@@ -79,6 +80,7 @@ class ResultCopy {
   std::uint64_t listed_bytes_ = 0;
   std::vector<AttemptResults> copies_;
   std::map<Fence, std::set<std::size_t>> kept_;  ///< the files that an existing copy provides
+  std::map<Fence, std::vector<std::size_t>> optional_;  ///< undeclared, and at the source
   std::set<Fence> unfinished_;                   ///< may have a directory, and are not in the store
   Status status_ = success();
   std::optional<ResultDownload> download_;
