@@ -35,8 +35,9 @@ capability SYS_CHROOT. Terminals may also need AUDIT_WRITE. gpl warns if only th
 
 *--from* _JOB_[._N_]
 	Start with the files, data, variables, environment, resources and checkpoint of a job.
+	The directory is as the job left it, including the output files that are still stored.
 	For an array, the default is its first failed task. A multi-node job gives one node.
-	Secrets, services, output files and a function's arguments are not restored, and
+	Secrets, services and a function's arguments are not restored, and
 	project defaults do not apply. Any GPU option replaces all of the job's, except for
 	the count. *--cpus*, *--memory*, *--on*, *--exclude*, *--env*, *--env-file*,
 	*--secret*, *--time-limit*, *--gpu-idle-limit*, *--priority* and *--allow-pending* work
@@ -114,7 +115,7 @@ This does not change working files. It waits during a merge or rebase in the ses
 A commit that exists only in the session stays on its branch. If that branch has to move,
 or HEAD is detached, gpl keeps the commit on a new branch gpl-session-_COMMIT_.
 
-git does not follow with *--no-git* or *--stage .git*. A session that started before all
+git does not follow with *--no-git* or *--data .git*. A session that started before all
 machines ran gpl 0.4.0 cannot follow either, and *--sync* warns when it is out of date.
 
 # SECOND COPY
@@ -123,9 +124,9 @@ New and changed files in the session's directory are copied to another machine e
 seconds, and when the session ends. The interval grows to a minute in a very large
 directory. A session with *--no-stage* has none.
 
-The copy holds files of up to 16 MiB, and 64 MiB in total. A file counts as at least 4 KiB.
+While the session runs, the copy holds files of up to 16 MiB, and 64 MiB in total. A file counts as at least 4 KiB.
 Beyond the total, the top-level directories get equal shares, and their smallest files come
-first. Python environments are left out.
+first. Python environments are left out. After the end, the other files are copied too.
 
 If the session's machine is lost, *gpl-get*(1) downloads the copy. It fails for the files
 that exceeded the limits, and names up to 100 of them if the session was running.

@@ -16,7 +16,7 @@ its submitter and the owner of the peer can rerun it. Rerunning a service that h
 ended updates it, which replaces the original job; see *gpl-serve*(1).
 
 Jobs that are rerun together keep their dependencies (*--after*) on each other, and are
-submitted in that order. Other dependencies are not carried over.
+submitted in that order. Other dependencies are not carried over, except those on the jobs of inputs.
 
 If a dropped dependency has not succeeded, *gpl rerun* prints a warning. With
 *--after* _JOB_:each, a task whose counterpart is not rerun waits for the success of all
@@ -30,7 +30,8 @@ project need the same permission as for *gpl run*. So does a tracked link, unles
 uploaded through it from this machine, and its target is unchanged;
 see *gpl-job*(5).
 
-Inputs from other jobs (*--data* _JOB_:_PATH_) are fetched again, even if those jobs failed.
+Inputs from other jobs (*--data* _JOB_:_PATH_) are fetched again, on the original condition.
+If that was success and _JOB_ failed, rerun _JOB_ too, or pass *--after* _JOB_:any.
 The rerun is rejected if such a job is no longer in the cluster's history, and fails if its
 files were deleted, also with *--as-it-was*. If _JOB_ is rerun in the same command, the
 input has its new files, and those of the tasks that had succeeded.
@@ -54,7 +55,7 @@ arrays are submitted. *SLURM_ARRAY_TASK_COUNT*, *SLURM_ARRAY_TASK_MIN* and
 *SLURM_ARRAY_TASK_MAX* still describe the original array.
 
 The new array has only the selected tasks. To pass the files of all tasks to another job,
-use *--data* _NEW_+:_PATH_.
+use *--data* _NEW_:_PATH_.
 
 # CHANGING THE JOB
 
@@ -68,7 +69,7 @@ above, so pass *--as-it-was* to change an option but not the code.
   data of the same name is replaced.
 - *--gpus 0* drops all GPU options. An empty *--on*, *--gpu-model*, *--name* or *--notify*
   removes that option.
-- *--image* and *--environment* replace each other.
+- *--image* and *--environment* replace each other, and so do *--same-path* and *--no-same-path*.
 - *--array* %_N_ changes only the limit. For a grid or *--each-line*, a range selects among the
   job's tasks. For any other job, it gives the new task numbers.
 - With *--grid*, the new job has each point that agrees with a selected task in the other

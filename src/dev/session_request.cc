@@ -43,6 +43,12 @@ void inherit_job(JobDescription& job, const client::ChosenJob& origin) {
   }
   for (const JobInput& input : *old.spec.inputs)
     if (!is_value_input(old.spec, input)) spec.inputs->push_back(input);
+  const bool has_outputs =
+      origin.job.started_at && !*origin.job.has_no_rows && old.spec.staging != StagingMode::none;
+  if (has_outputs) {
+    spec.inputs->push_back({origin.job.id, ".", ".", origin.tasks});
+    job.after.push_back({origin.job.id, After::start});  // other tasks may still run
+  }
   depend_on_inputs(job);
   job.has_lines = old.has_lines && !old.spec.calls;
   // The task keeps its number, and with it its line and its checkpoint.
@@ -55,7 +61,9 @@ void inherit_job(JobDescription& job, const client::ChosenJob& origin) {
   if (!job.checkpoint) return;
   job.checkpoint->rerun_of = origin.job.id;
   job.checkpoint->generation = Generation::latest;
-  job.checkpoint->resumes = origin.job.status.checkpoint == CheckpointState::saved;
+  // The outputs include a pattern's saved changes, or newer ones.
+  job.checkpoint->resumes = origin.job.status.checkpoint == CheckpointState::saved &&
+                            !(has_outputs && *job.checkpoint->is_pattern);
 }
 
 Requirement merge_requirements(Requirement old, const Requirement& given,
@@ -177,8 +185,6 @@ Result<JobId> submit_session_from(client::Session& peer, const client::ChosenJob
   }
   voice.say("job " + given.rest.back() + " ran: " + shell_words(shortened(command)) +
             (job.has_lines && *old.line_use == LineUse::argument ? " \"$GPL_TASK_LINE\"" : ""));
-  if (job.checkpoint && !*job.checkpoint->resumes)
-    voice.complain("warning: " + name_of_job(origin.job.id) + " has no saved checkpoint");
   if (!old.spec.variables_tree->empty())
     voice.complain("warning: that job's variables are no longer stored, so the session has yours");
   for (const std::string& secret : old.spec.secrets)

@@ -32,16 +32,19 @@ Entry file(const std::string& path) {
 
 }  // namespace
 
-TEST_CASE("data is named by its path's last part unless it is told otherwise") {
-  CHECK(parse_data("sets/cifar/").value() == DataWish{"", "sets/cifar", "cifar"});
+TEST_CASE("data keeps its path and gets its base name, unless it is told otherwise") {
+  CHECK(parse_data("sets/cifar/").value() == DataWish{"", "sets/cifar", "sets/cifar", "cifar"});
+  CHECK(parse_data("/data/cifar").value() == DataWish{"", "/data/cifar", "cifar"});
+  CHECK(parse_data(".").value() == DataWish{"", ".", "."});
   CHECK(parse_data("/data/cifar=in/train").value() == DataWish{"", "/data/cifar", "in/train"});
-  CHECK(parse_data("12:out/model.pt").value() == DataWish{"12", "out/model.pt", "model.pt"});
+  CHECK(parse_data("12:out/model.pt").value() ==
+        DataWish{"12", "out/model.pt", "out/model.pt", "model.pt"});
   CHECK(parse_data("last:model.pt=m").value() == DataWish{"last", "model.pt", "m"});
   CHECK(parse_data("a:b").value() == DataWish{"a", "b", "b"});
 }
 
 TEST_CASE("a name outside of the command's folder is refused") {
-  for (const char* text : {"x=..", "x=/y", "x=", "..", ".", "/", "", "12:", "x=a//b"}) {
+  for (const char* text : {"x=..", "x=/y", "x=", "x=.", "12:.", "/", "", "12:", "x=a//b"}) {
     CAPTURE(text);
     CHECK(parse_data(text).error().code == Code::invalid);
   }

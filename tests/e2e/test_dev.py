@@ -126,6 +126,16 @@ def test_from_opens_the_failed_task_with_its_old_files_and_its_checkpoint(laptop
         assert session("cat a") == "fixed"
 
 
+@pytest.mark.parametrize("options", [(), ("--checkpoint", ".")])
+def test_from_has_the_files_as_the_failed_job_left_them(laptop, options):
+    sh(laptop, "mkdir -p logs; echo 0 | tee logs/kept > gone")
+    job = ok(laptop, "submit", *options, "--", "sh", "-c", "echo 1 | tee a > logs/new; rm gone; false")
+    refused(laptop, "wait", job)
+    with Session(laptop, "--from", job) as session:
+        assert session("cat a logs/kept logs/new; test ! -e gone").split() == ["1", "0", "1"]
+    assert ok(laptop, "ls", session.job) == ""
+
+
 def test_from_has_the_values_of_a_grid_task(laptop):
     job = ok(laptop, "submit", "--grid", "x=good,bad", "--", "test", "{x}", "=", "good")
     refused(laptop, "wait", job)

@@ -6,6 +6,7 @@ import os
 import pytest
 from cluster import Cluster
 from conftest import eventually
+from continuity import without_copies
 from gates import Gate
 from machines import Machine, cluster, machines
 from namespaces import needs_namespaces
@@ -132,8 +133,11 @@ def test_the_files_of_a_failed_job_are_used_only_on_request(place):
     assert f"job {producer} failed" in failure_to_start(place, implied)
     assert output(place, anyway) == "half\n"
     done = place("run", "--data", f"{producer}:part", "--", "cat", "part")
-    assert (done.returncode, done.stdout) == (0, b"half\n")
-    assert f"job {producer} did not succeed".encode() in done.stderr
+    assert done.returncode == 125 and f"--after {producer}:any".encode() in done.stderr
+    for options in ([], ["--as-it-was"], ["--as-it-was", "--name", "changed"]):
+        assert f"job {producer} failed" in failure_to_start(place, succeed(place, "rerun", *options, implied).strip())
+        for words in ([anyway], ["--after", f"{producer}:any", implied]):
+            assert output(place, succeed(place, "rerun", *options, *words).strip()) == "half\n"
 
 
 def test_a_retry_resumes_from_its_own_checkpoint_and_not_from_the_input(place):
@@ -157,11 +161,12 @@ def test_every_node_of_a_gang_gets_the_input_and_the_newest_checkpoint_of_node_0
 def test_a_dependent_waits_for_an_unreachable_holder_and_lost_tasks_can_be_rerun(gpl, tmp_path):
     with Cluster(gpl, tmp_path, 2) as two:
         home, worker = two.nodes
-        producer = submit(home, "--on", worker.name, "--array", "0-1", script="mkdir out; echo x > out/$GPL_TASK_ID")
-        succeed(home, "wait", producer)
-        assert succeed(home, "rerun", "--missing", producer) == ""
-
-        worker.kill()
+        with without_copies(home):
+            producer = submit(home, "--on", worker.name, "--array", "0-1",
+                              script="mkdir out; echo x > out/$GPL_TASK_ID")
+            succeed(home, "wait", producer)
+            assert succeed(home, "rerun", "--missing", producer) == ""
+            worker.kill()
         dependent = submit(home, "--on", home.name, "--data", f"{producer}:out", script="cat out/*")
         eventually(lambda: f"cannot use 'out' from job {producer}" in home.log.read_text(), 30, "that it waits")
         worker.restart(wait=True)
@@ -210,7 +215,7 @@ def test_forget_keeps_the_files_until_a_queued_dependent_has_ended(gpl, tmp_path
         assert b"no longer stored" in leader("get", "1", "in").stderr
 
 
-def test_the_client_downloads_the_inputs_beyond_the_limit_of_a_job(place):
+def test_a_job_takes_over_a_hundred_inputs(place):
     producer = submit(place, script="echo x > in")
     inputs = [word for number in range(101) for word in ("--data", f"{producer}:in=all/{number}")]
     assert output(place, submit(place, *inputs, script="cat all/*")) == "x\n" * 101

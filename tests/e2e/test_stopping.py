@@ -126,7 +126,7 @@ def test_a_killed_job_passes_on_its_whole_checkpoint_and_keeps_the_unfinished_sa
     job = node.submit("--checkpoint", "ckpt", "--retries", "1", "--", PYTHON, "-c", SAVER,
                       'file = write("ckpt/last", "torn")')
     assert node("wait", str(job)).returncode == 137
-    assert ok(node, "run", "--data", f"{job}:ckpt", "--", "cat", "ckpt/last") == "old"
+    assert ok(node, "run", "--after", f"{job}:any", "--data", f"{job}:ckpt", "--", "cat", "ckpt/last") == "old"
     ok(node, "get", job)
     assert (node.place.work / "gpl-interrupted/ckpt/last").read_text() == "torn"
 

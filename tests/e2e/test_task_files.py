@@ -106,8 +106,7 @@ def test_invalid_options_are_refused(node, options, message):
 def test_the_whole_directory_has_the_inputs_and_the_outputs_of_skipped_tasks(node):
     write(node, {"in/a.txt": "a", "in/b.txt": "b", "out/a.up": "A", ".gitignore": "out"})
     job = node.submit(*EACH, "--skip-existing", *shell("tr b B < {} > out/{stem}.up"))
-    assert ok(node, "run", "--data", f"{job}+:out", "--data", f"{job}+:in", *shell("cat in/* out/*")) == "bAB"
-    assert b"lacks 1 file" in node("run", "--data", f"{job}:out", "--", "true", check=True).stderr
+    assert ok(node, "run", "--data", f"{job}:out", "--data", f"{job}:in", *shell("cat in/* out/*")) == "bAB"
 
 
 def test_the_whole_directory_of_a_repair_has_the_files_of_the_other_tasks(node):

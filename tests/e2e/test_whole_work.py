@@ -30,10 +30,26 @@ def test_the_whole_directory_is_as_the_last_stage_left_it(node, other_files):
     first = node.submit(*shell("cd set; rm -r gone old; mkdir old; echo 1 | tee a b old/y"))
     second = node.submit("--data", f"{first}+:set=in/here", *shell("rm in/here/b"))
     third = node.submit("--data", f"{second}+:in/here=set", *shell("echo 3 > set/c"))
-    done = node("run", "--data", f"{third}+:set", *SHOW, check=True)
-    assert done.stdout == b"a:1 c:3 kept:0 old/y:1\n" and b"warning" not in done.stderr
-    done = node("run", "--data", f"{third}:set", *SHOW, check=True)
-    assert done.stdout == b"c:3\n" and b"lacks 3 files" in done.stderr and f"{third}+:set".encode() in done.stderr
+    for spelling in (third, f"{third}+"):
+        done = node("run", "--data", f"{spelling}:set", *SHOW, check=True)
+        assert done.stdout == b"a:1 c:3 kept:0 old/y:1\n" and b"warning" not in done.stderr
+
+
+def test_each_task_of_a_grid_passes_on_its_whole_directory(node):
+    write(node, {"set/kept": "0", "set/gone": "0"})
+    job = node.submit("--grid", "n=a,b", *shell("echo {n} > set/new; [ {n} = a ] || rm set/gone"))
+    assert ok(node, "run", "--data", f"{job}:set", *SHOW).split() == [
+        "0_n=a/set/gone:0", "0_n=a/set/kept:0", "0_n=a/set/new:a", "1_n=b/set/kept:0", "1_n=b/set/new:b"]
+
+
+def test_an_output_file_outlives_the_source_of_its_job(node):
+    write(node, {"model": "old", "set/kept": "0"})
+    job = node.submit(*shell("echo new | tee model > set/new"))
+    ok(node, "wait", job)
+    ok(node, "data", "prune")
+    os.remove(node.place.work / "set/kept")
+    assert ok(node, "run", "--data", f"{job}:model", "--", "cat", "model") == "new"
+    assert node("run", "--data", f"{job}:set", *SHOW).returncode == 125
 
 
 def test_there_is_no_warning_if_the_tasks_together_rewrite_every_file(node):
@@ -65,8 +81,10 @@ def test_a_repaired_pipeline_reads_the_old_and_the_new_tasks(node, tmp_path, opt
 def test_a_task_that_was_not_repaired_is_named(node):
     job = node.submit("--array", "0-1", *shell('mkdir set; echo x > set/$GPL_TASK_ID; [ "$FIXED" ]'))
     node("wait", job)
-    done = node("run", "--data", ok(node, "rerun", "--env", "FIXED=1", f"{job}.0") + "+:set", *SHOW, check=True)
-    assert done.stdout == b"0:x\n" and f"task 1 of job {job}".encode() in done.stderr
+    repair = ok(node, "rerun", "--env", "FIXED=1", f"{job}.0")
+    done = node("run", "--data", f"{repair}:set", *SHOW)
+    assert done.returncode == 125 and f"task 1 of job {job}".encode() in done.stderr
+    assert ok(node, "run", "--after", f"{repair}:any", "--data", f"{repair}:set", *SHOW) == "0:x"
 
 
 def test_the_whole_directory_includes_the_work_of_the_job_that_was_resumed(node):

@@ -16,9 +16,12 @@ std::string job_path_of(const std::string& text);
 /// How many levels above the current directory the options of a request reach.
 std::size_t reach_of_files(const SubmissionRequest& request);
 
-/// Decides where each --data appears, and points the command's arguments at it. A local path that
-/// keeps its place is in JobSpec::stage until Submission::take_data. Call this before
-/// `choose_layout`.
+/// Gives each wish its final name, and turns its alias into another wish unless that would
+/// displace something. Repeating the call changes nothing.
+void place_data(SubmissionRequest& request);
+
+/// Calls `place_data`, and points the command's arguments at the data. A local path that keeps its
+/// place is in JobSpec::stage until Submission::take_data. Call this before `choose_layout`.
 void stage_project_data(SubmissionRequest& request);
 
 /// Sets JobSpec::layout. Call this before files or a lock file are chosen.
@@ -36,10 +39,6 @@ void add_session_packages(artifact::Selection& selection, const JobDescription& 
 /// completes the layout. May add an attachment.
 void notice_project_path(SubmissionRequest& request, const artifact::Selection& selection,
                          const Voice& voice);
-
-/// Names the data and settings that stay behind, unless they are the same as in the last job.
-void announce_left_out(const SubmissionRequest& request, const artifact::Selection& selection,
-                       const Voice& voice);
 
 /// Returns the path on this machine for a path in the copy of a job from `directory`, or "".
 std::string path_at_home(std::string_view path, const std::string& directory);

@@ -22,6 +22,9 @@ struct DataWish {
   std::string job;   ///< whose result it is: "12", "last", "sweep.3"; "": it is on this machine
   std::string path;  ///< relative to that job's folder, or to the caller's
   std::string name;  ///< relative to the command's folder
+  /// Its base name, if `name` is its own path. `place_data` makes a second wish of it.
+  std::string alias = {};
+  bool is_staged = false;  ///< it is selected like --stage
   // Set by a rerun:
   bool has_earlier_tasks = false;  ///< includes the files of the jobs that `job` continues
   bool is_by_task = false;
@@ -29,8 +32,9 @@ struct DataWish {
   friend bool operator==(const DataWish&, const DataWish&) = default;
 };
 
-/// Reads PATH[=NAME] or JOB:PATH[=NAME]; without NAME it is the path's last part. Code::invalid for
-/// a name that does not lie in a folder. A path that exists in `directory` wins over a job's name.
+/// Reads PATH[=NAME] or JOB:PATH[=NAME]. Without NAME, a path that can keep its place in the job
+/// does, and any other gets its base name. Code::invalid for a name that does not lie in a folder.
+/// A path that exists in `directory` wins over a job's name.
 Result<DataWish> parse_data(std::string_view text, const std::string& directory = ".");
 
 /// Takes what is at `path`, a file or folder of this machine (a link: what it leads to), into the
@@ -39,7 +43,9 @@ Status add_data(artifact::Selection& selection, const std::string& path, const s
 
 /// Reserves `name` for an input that the worker will stage there. Removes the selected entries at
 /// that path, and adds the directories above it. Code::invalid if one of those is a file.
-Status reserve_for_input(artifact::Selection& selection, const std::string& name);
+/// `is_own_path`: the input is the project's directory, so its ignored files still apply.
+Status reserve_for_input(artifact::Selection& selection, const std::string& name,
+                         bool is_own_path = false);
 
 /// Adds the links of --worker-data, in place of what was selected at their names.
 Status add_worker_links(artifact::Selection& selection, const JobSpec& spec);
@@ -54,7 +60,7 @@ Status add_attachments(artifact::Selection& selection, const attempt::Attachment
 std::shared_ptr<artifact::GitListing> begin_listing(const std::string& source);
 
 /// What a job takes along of `source`, the caller's current folder. Nothing from the home folder or
-/// / unless --stage names it. `listing`: of `begin_listing`, if it was called. With a layout that
+/// / unless it is named. `listing`: of `begin_listing`, if it was called. With a layout that
 /// includes the rest of the project, or if that stays behind, the paths from `needed_by_git`.
 Result<artifact::Selection> select_files(
     const JobSpec& spec, const std::string& source, std::shared_ptr<artifact::GitListing> listing,

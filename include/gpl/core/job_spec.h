@@ -50,7 +50,7 @@ struct InputLayer {
 /// An output file or directory of an earlier job (`--data JOB:PATH`). The worker fetches it from
 /// the peers that hold it, and stages it with the job's own files.
 struct JobInput {
-  static constexpr std::size_t max_count = 100;        ///< inputs of one job
+  static constexpr std::size_t max_count = 200;        ///< inputs of one job
   static constexpr std::size_t max_path_bytes = 4096;  ///< of `path`, and of `name`
   JobId job;                                           ///< must be among JobDescription::after
   std::string path;                                    ///< relative to that job's directory
@@ -58,9 +58,12 @@ struct JobInput {
   Added<std::optional<TaskRange>> tasks = {};  ///< only the files of these tasks
   /// The lowest first. Their jobs must be among JobDescription::after.
   Added<std::vector<InputLayer>> layers = {};
-  Added<std::vector<InputLayer>> omitted_layers = {};  ///< only compared, for a warning
-  Added<bool> is_whole = {};                           ///< JOB+:PATH
+  Added<std::vector<InputLayer>> omitted_layers = {};  ///< only in jobs of earlier releases
+  Added<bool> is_whole = {};    ///< false: the job was submitted to an earlier release
   Added<bool> is_by_task = {};  ///< a task gets the files of the task with its number
+
+  /// All output files of the job, which are placed over this job's own files (`gpl dev --from`).
+  bool is_overlay() const { return path == "." && name == "."; }
   friend bool operator==(const JobInput&, const JobInput&) = default;
 };
 
@@ -151,12 +154,11 @@ struct StopOptions {
   friend bool operator==(const StopOptions&, const StopOptions&) = default;
 };
 
-/// A link out of the project. It stays only on a machine that has the same target.
+/// A place outside the project that links lead to. They stay only on a machine that has it too.
 struct OutwardLink {
   static constexpr std::size_t max_count = 16;
-  std::string name;      ///< a stored path
-  std::string target;    ///< the directory that it leads to, or that holds the file
-  std::string identity;  ///< a probe::DirectoryIdentity of `target`
+  std::string target;    ///< absolute
+  std::string identity;  ///< a probe::DirectoryIdentity; "": anything at `target` will do
   friend bool operator==(const OutwardLink&, const OutwardLink&) = default;
 };
 

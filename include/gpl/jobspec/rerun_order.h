@@ -22,6 +22,7 @@ Result<std::vector<Dependency>> dependencies_of_rerun(const wire::JobSummary& jo
                                                       const Reruns& reruns);
 
 /// Warns if the job needed the success of a job that has not succeeded and is not in `reruns`.
+/// The conditions on the jobs of inputs are never dropped.
 void warn_of_dropped_dependency(client::Session& session, const wire::JobSummary& job,
                                 const Reruns& reruns, const client::Voice& voice);
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "gpl/client/fetch.h"
 #include "gpl/client/job_choice.h"
 #include "gpl/client/job_grid.h"
 #include "gpl/core/grid.h"
@@ -23,11 +24,33 @@ Result<JobDescription> describe_producer(Session& session, JobId id) {
 
 bool is_one_task(const std::optional<TaskRange>& tasks) { return tasks && tasks->count() == 1; }
 
+/// An empty layer would make the input depend on the job's source for nothing.
+bool may_have_source(Session& session, const JobInput& input) {
+  wire::AskResults request{input.job, std::nullopt};
+  request.source = true;
+  request.below = input.path;
+  const Result<JobFiles> files = JobFiles::ask(session, request);
+  return !files.ok() || !files.value().listed().empty() || !files.value().directories().empty();
+}
+
+/// A file hides all layers, so it does not matter whether they are still stored.
+bool is_output_file(Session& session, const JobInput& input) {
+  const Result<JobFiles> files = JobFiles::ask(session, {input.job, std::nullopt}, *input.tasks);
+  return files.ok() && std::ranges::any_of(files.value().listed(), [&](const auto& file) {
+           return file.path == input.path && !file.is_link;
+         });
+}
+
 /// The files with which the job started at the input's path.
 Result<InputLayers> staged_layers(Session& session, const JobDescription& job,
                                   const JobInput& input) {
   InputLayers layers;
+  InputLayers overlays;
   for (const JobInput& given : *job.spec.inputs) {
+    if (given.is_overlay()) {
+      overlays.push_back({given.job, input.path, input.name, *given.tasks});
+      continue;
+    }
     InputLayers all = *given.layers;
     all.push_back({given.job, given.path, given.name, *given.tasks, false, true});
     for (InputLayer& layer : all) {
@@ -44,8 +67,9 @@ Result<InputLayers> staged_layers(Session& session, const JobDescription& job,
       layers.push_back(std::move(layer));
     }
   }
-  if (!job.tree.empty())
+  if (!job.tree.empty() && may_have_source(session, input))
     layers.push_back({input.job, input.path, input.name, *input.tasks, true, true});
+  layers.append_range(overlays);
   return layers;
 }
 
@@ -72,30 +96,30 @@ Result<InputLayers> continued_layers(Session& session, JobDescription job, const
   return layers;
 }
 
+Result<InputLayers> all_layers(Session& session, const JobInput& input) {
+  const Result<JobDescription> job = describe_producer(session, input.job);
+  if (!job.ok()) return job.error();
+  InputLayers all;
+  Result<InputLayers> staged = staged_layers(session, job.value(), input);
+  if (!staged.ok()) return staged;
+  Result<InputLayers> continued = continued_layers(session, job.value(), input, all);
+  if (!continued.ok()) return continued;
+  all.append_range(staged.value());
+  all.append_range(continued.value());
+  return all;
+}
+
 }  // namespace
 
-Status find_layers(Session& session, JobInput& input, bool has_earlier_tasks) {
-  // The layers for a warning must not make the job too large.
-  constexpr std::size_t max_omitted = 8;
-  const bool continues = *input.is_whole || has_earlier_tasks;
-  const Result<JobDescription> job = describe_producer(session, input.job);
-  if (!job.ok()) return continues ? job.error() : success();
-  const Result<InputLayers> staged = staged_layers(session, job.value(), input);
-  InputLayers all;
-  const Result<InputLayers> continued = continued_layers(session, job.value(), input, all);
-  if (*input.is_whole && !staged.ok()) return staged.error();
-  if (continues && !continued.ok()) return continued.error();
-  if (staged.ok()) std::ranges::copy(staged.value(), std::back_inserter(all));
-  if (continued.ok()) std::ranges::copy(continued.value(), std::back_inserter(all));
-  if (*input.is_whole &&
-      (grid_of(job.value()) == nullptr || is_one_task(*input.tasks) || *input.is_by_task)) {
-    *input.layers = std::move(all);
+Status find_layers(Session& session, JobInput& input, const wire::JobSummary& producer) {
+  Result<InputLayers> layers = all_layers(session, input);
+  const bool is_one_result = producer.outcome && (producer.tasks == 1 || is_one_task(*input.tasks));
+  if ((!layers.ok() || !layers.value().empty()) && is_one_result &&
+      is_output_file(session, input) &&
+      (is_one_task(*input.tasks) || !find_grid(session, input.job)))
     return success();
-  }
-  if (continues) *input.layers = continued.value();
-  if (!*input.is_by_task)
-    input.omitted_layers->assign(
-        all.end() - static_cast<std::ptrdiff_t>(std::min(all.size(), max_omitted)), all.end());
+  if (!layers.ok()) return layers.error();
+  *input.layers = std::move(layers).value();
   return success();
 }
 

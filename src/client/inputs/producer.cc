@@ -38,6 +38,15 @@ std::optional<JobDescription> describe_if_unsaved(Session& session, const wire::
   return description;
 }
 
+/// Whether the selected tasks of a failed job may not all have succeeded.
+bool has_failed_already(const ChosenJob& producer) {
+  const auto& [job, tasks] = producer;
+  if (!tasks || job.cancelled > 0 || job.failed_tasks.empty()) return true;
+  return std::ranges::any_of(job.failed_tasks, [&](const TaskRange& failed) {
+    return failed.first <= producer.tasks->last && producer.tasks->first <= failed.last;
+  });
+}
+
 }  // namespace
 
 Result<std::optional<ChosenJob>> find_producer(Session& session, const JobDescription& consumer,
@@ -70,13 +79,20 @@ Result<std::optional<ChosenJob>> find_producer(Session& session, const JobDescri
   }
 }
 
-bool has_failed_already(const ChosenJob& producer) {
-  const auto& [job, tasks] = producer;
-  if (!job.outcome || *job.outcome == Outcome{Exited{0}}) return false;
-  if (!tasks || job.cancelled > 0 || job.failed_tasks.empty()) return true;
-  return std::ranges::any_of(job.failed_tasks, [&](const TaskRange& failed) {
-    return failed.first <= producer.tasks->last && producer.tasks->first <= failed.last;
-  });
+Result<After> input_condition(const JobDescription& consumer, const ChosenJob& producer,
+                              const std::string& name) {
+  const wire::JobSummary& job = producer.job;
+  if (!job.outcome || *job.outcome == Outcome{Exited{0}}) return After::ok;
+  const CheckpointWish* own = consumer.checkpoint.get();
+  const bool resumes =
+      own != nullptr && !*own->is_pattern &&
+      (is_at_or_below(own->folder, name) ||
+       (is_at_or_below(name, own->folder) && job.status.checkpoint == CheckpointState::saved));
+  if (resumes || !has_failed_already(producer)) return After::any;
+  return Error{Code::denied, name_of_job(job.id) +
+                                 " did not succeed, so its files may be incomplete. Rerun it, or "
+                                 "pass --after " +
+                                 std::to_string(job.id.value) + ":any to use them"};
 }
 
 Status resolve_dependencies(Session& session, std::vector<Dependency>& after,

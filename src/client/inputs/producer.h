@@ -14,8 +14,10 @@ namespace gpl::client {
 Result<std::optional<ChosenJob>> find_producer(Session& session, const JobDescription& consumer,
                                                const DataWish& wish, const Voice& voice);
 
-/// Whether the job has ended, and the selected tasks may not all have succeeded.
-bool has_failed_already(const ChosenJob& producer);
+/// Returns the condition on the producer for a consumer that has given none. Code::denied if it
+/// has failed, unless the consumer takes the input as its checkpoint.
+Result<After> input_condition(const JobDescription& consumer, const ChosenJob& producer,
+                              const std::string& name);
 
 /// Replaces the dependencies on job 0 with the jobs that SubmissionRequest::after_names selects.
 Status resolve_dependencies(Session& session, std::vector<Dependency>& after,

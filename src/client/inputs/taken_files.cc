@@ -95,7 +95,8 @@ Status clear(Entries& entries, const std::string& name) {
       at->second = folder_entry(above, 0755);
     if (at->second.type != EntryType::directory) {
       std::string words = "--data: " + above;
-      words += " is not a directory, so the data cannot be placed at " + name;
+      words += " is not a directory, so the data cannot be placed at " + name +
+               ". Choose another place with PATH=NAME";
       return Error{Code::invalid, std::move(words)};
     }
   }
@@ -103,7 +104,8 @@ Status clear(Entries& entries, const std::string& name) {
 }
 
 /// Moves the entries out of the selection, and drops its remarks about `name`.
-Entries take_entries(artifact::Selection& selection, const std::string& name) {
+Entries take_entries(artifact::Selection& selection, const std::string& name,
+                     bool keeps_ignored = false) {
   Entries entries;
   for (Entry& entry : selection.entries) {
     const std::string key = entry.path;
@@ -116,7 +118,7 @@ Entries take_entries(artifact::Selection& selection, const std::string& name) {
             (name.starts_with(note.path + "/") || note.path.starts_with(name + "/")));
   });
   std::erase_if(selection.ignored, [&](const artifact::Ignored& each) {
-    return (each.path + "/").starts_with(name + "/");
+    return !keeps_ignored && is_at_or_below(each.path, name);
   });
   return entries;
 }
@@ -150,6 +152,20 @@ Status add_folder(Entries& entries, std::vector<artifact::Note>& notes, const st
   return success();
 }
 
+/// Returns the stored path under which a job can have the data as it is here, or "".
+std::string own_path_of(const DataWish& wish) {
+  if (!wish.job.empty()) {
+    const std::string path = std::filesystem::path(wish.path).lexically_normal();
+    return lies_in_a_folder(path) && !artifact::is_scaffolding(path) &&
+                   !is_at_or_below(path, ".gpl")
+               ? path
+               : "";
+  }
+  const std::string path =
+      job_path_of(std::filesystem::path(wish.path).lexically_normal().native());
+  return path.starts_with('/') ? "" : std::string(without_slashes(path));
+}
+
 }  // namespace
 
 Result<DataWish> parse_data(std::string_view text, const std::string& directory) {
@@ -175,7 +191,11 @@ Result<DataWish> parse_data(std::string_view text, const std::string& directory)
   if (wish.path.empty()) {
     return Error{Code::invalid, "--data '" + std::string(text) + "': the path is empty"};
   }
-  if (!lies_in_a_folder(wish.name)) {
+  if (const std::string own = is_named ? "" : own_path_of(wish); !own.empty() && own != wish.name) {
+    if (lies_in_a_folder(wish.name)) wish.alias = wish.name;
+    wish.name = own;
+  }
+  if (!lies_in_a_folder(wish.name) && (wish.name != "." || is_named || !wish.job.empty())) {
     return Error{
         Code::invalid,
         "--data '" + std::string(text) + "': '" + wish.name +
@@ -211,8 +231,9 @@ Status add_data(artifact::Selection& selection, const std::string& path, const s
   return done;
 }
 
-Status reserve_for_input(artifact::Selection& selection, const std::string& name) {
-  Entries entries = take_entries(selection, name);
+Status reserve_for_input(artifact::Selection& selection, const std::string& name,
+                         bool is_own_path) {
+  Entries entries = take_entries(selection, name, is_own_path);
   Status done = clear(entries, name);
   for (auto& [key, entry] : entries) selection.entries.push_back(std::move(entry));
   return done;

@@ -35,7 +35,7 @@ Status check_unstaged_data(const JobSpec& spec, const std::vector<DataWish>& dat
     };
     if (std::ranges::any_of(selection.entries, differs))
       return Error{Code::invalid,
-                   "--data " + printable((wish.job.empty() ? "" : wish.job + ":") + wish.path) +
+                   "--data " + printable(wish.path) +
                        ": with --no-stage, the job would read this directory's " +
                        in_quotes(wish.name) +
                        ", which is different. Remove --no-stage, or put the data there first"};

@@ -77,7 +77,7 @@ Status validate_inputs(const JobSpec& spec) {
       if (path->size() > JobInput::max_path_bytes)
         return invalid_job("data: a path is longer than " +
                            std::to_string(JobInput::max_path_bytes) + " bytes");
-      if (!lies_in_a_folder(*path))
+      if (!lies_in_a_folder(*path) && !(*spec.is_session && input.is_overlay()))
         return invalid_job("data: " + before_nul(*path) +
                            " is not a path inside a job's directory");
     }
@@ -130,9 +130,8 @@ Status validate_layout(const JobSpec& spec) {
       depth > max_parent_levels)
     return invalid_job("the current directory is nested too deeply: the limit is " +
                        std::to_string(max_parent_levels) + " levels");
-  if (layout->links->size() > OutwardLink::max_count ||
-      !std::ranges::all_of(*layout->links, lies_in_a_folder, &OutwardLink::name))
-    return invalid_job("the links of the job's directory are invalid");
+  if (layout->links->size() > OutwardLink::max_count)
+    return invalid_job("the job's directory links to too many file systems");
   const bool has_project = spec.folder.starts_with('/') && lies_in_a_folder(spec.folder.substr(1));
   if (spec.staging != StagingMode::copy || !lies_in_a_folder(layout->directory) || !has_project ||
       layout->project_levels >= std::min(depth, depth_of(spec.folder)))

@@ -4,8 +4,10 @@
 #include <filesystem>
 #include <utility>
 
+#include "gpl/artifact/placed_entries.h"
 #include "gpl/client/callers_python.h"
 #include "gpl/client/private_queue.h"
+#include "gpl/client/project_layout.h"
 #include "gpl/client/provenance.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
@@ -32,8 +34,11 @@ Status anchor_new_files(JobRequest& request, const JobSpec& old,
     request.data.push_back({"", path, name});
   }
   request.job.spec.stage = old.stage;
-  for (client::DataWish& wish : request.data)
+  for (client::DataWish& wish : request.data) {
+    if (wish.alias.empty() && artifact::is_scaffolding(wish.name == "." ? "" : wish.name))
+      return needs_current_files("--data " + wish.path);
     if (wish.job.empty()) wish.path = here / wish.path;
+  }
   return success();
 }
 
@@ -66,6 +71,7 @@ Result<client::SubmissionRequest> request_for_additions(JobRequest request,
   additions.job.spec.folder = old.folder;
   additions.job.spec.umask = old.umask;
   additions.skips_directory = true;
+  client::place_data(additions);
   additions.python_is_settled =
       !request.options.has("environment") && !request.options.has("image");
   if (additions.python_is_settled) return made;

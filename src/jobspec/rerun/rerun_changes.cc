@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "gpl/cli/user_files.h"
+#include "gpl/core/command_line.h"
 #include "gpl/core/job_fields.h"
 #include "jobspec/job_options.h"
 #include "jobspec/option_values.h"
@@ -58,6 +59,8 @@ bool replaces_software(const Requirement& old, const cli::ParsedOptions& changes
 void merge_requirement(Requirement& needs, const Requirement& old,
                        const cli::ParsedOptions& changes) {
   fill_fields(FieldUse::rerun, old, needs);
+  if (changes.has("same-path")) needs.no_same_path = false;
+  if (changes.has("no-same-path")) needs.same_path = false;
   if (!changes.has("on")) needs.hosts = old.hosts;
   if (!changes.has("platform")) needs.platform = old.platform;
   if (!changes.has("on") && std::ranges::count(*needs.exclude, old.on) == 0) needs.on = old.on;
@@ -83,8 +86,21 @@ void merge_requirement(Requirement& needs, const Requirement& old,
 /// New data replaces old data of the same name, whichever option gave either.
 void drop_replaced_data(JobRequest& request, const cli::ParsedOptions& changes) {
   std::set<std::string> names;
-  for (const std::string& text : changes.all("data"))
-    names.insert(client::parse_data(cli::expand_home(text)).value_or({}).name);
+  for (const std::string& text : changes.all("data")) {
+    const client::DataWish wish = client::parse_data(cli::expand_home(text)).value_or({});
+    names.insert({wish.name, wish.alias});
+  }
+  // An input without a NAME has two places, and is replaced at both.
+  const std::vector<JobInput>& inputs = *request.job.spec.inputs;
+  std::vector<client::DataWish> old = request.data;
+  for (const JobInput& input : inputs)
+    old.push_back({client::selector_of(input), input.path, input.name});
+  for (const client::DataWish& alias : old)
+    if (!alias.job.empty() && alias.name == base_name(alias.path) && names.contains(alias.name) &&
+        std::ranges::any_of(old, [&](const client::DataWish& own) {
+          return own.job == alias.job && own.name == alias.path;
+        }))
+      names.insert(alias.path);
   for (const std::string& text : changes.all("worker-data"))
     names.insert(parse_worker_data(text).name);
   if (replaces_software(request.job.requirement, changes))

@@ -38,7 +38,8 @@ void warn_of_dropped_dependency(client::Session& session, const wire::JobSummary
   if (!job.description) return;
   std::vector<wire::JobQuery> queries;
   for (const auto& [other, after] : job.description->after)
-    if ((after == After::ok || after == After::each) && !reruns.contains(other))
+    if ((after == After::ok || after == After::each) && !reruns.contains(other) &&
+        !std::ranges::contains(*job.description->spec.inputs, other, &JobInput::job))
       queries.push_back(client::ask_about(other).queries.front());
   if (queries.empty()) return;
   const auto others = client::list_jobs(session, std::move(queries), false);

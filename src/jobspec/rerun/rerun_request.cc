@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <functional>
+#include <set>
 #include <utility>
 
 #include "gpl/client/callers_python.h"
@@ -32,19 +34,47 @@ void redirect_inputs(JobRequest& asked, const Rerun& rerun) {
     // A rerun of another user's job keeps its inputs, but not the options that named them.
     const auto named = std::ranges::find(asked.data, input.name, &client::DataWish::name);
     client::DataWish& wish = named != asked.data.end() ? *named : asked.data.emplace_back();
-    wish = {client::selector_of(input),
-            input.path,
-            input.name,
-            is_redirected || !input.layers->empty(),
-            *input.is_by_task,
-            *input.tasks};
+    wish = {.job = client::selector_of(input),
+            .path = input.path,
+            .name = input.name,
+            .has_earlier_tasks = is_redirected || !input.layers->empty(),
+            .is_by_task = *input.is_by_task,
+            .tasks = *input.tasks};
     if (wish.has_earlier_tasks)
       wish.job = std::to_string((is_redirected ? producer->second.back() : input.job).value);
-    if (*input.is_whole) wish.job += '+';
     std::erase_if(spec.data,
                   [&](const std::string& text) { return text.ends_with("=./" + input.name); });
     return true;
   });
+}
+
+/// Adds the original's conditions on the jobs of these inputs, unless `after` has one.
+void keep_input_conditions(const Rerun& rerun, const std::function<bool(const JobInput&)>& is_kept,
+                           std::vector<Dependency>& after) {
+  if (!rerun.job.description) return;
+  const JobDescription& old = *rerun.job.description;
+  for (const JobInput& input : *old.spec.inputs) {
+    if (!is_kept(input) || std::ranges::contains(after, input.job, &Dependency::job)) continue;
+    for (const Dependency& dependency : old.after)
+      if (dependency.job == input.job) after.push_back(dependency);
+  }
+}
+
+/// A new --after replaces the condition on an input's job.
+void keep_input_conditions(client::Session& session, const Rerun& rerun, JobRequest& request) {
+  std::set<JobId> named;
+  for (const std::string& name : request.after_names)
+    for (const client::ChosenJob& chosen : client::choose_jobs(session, {name}, {}).value_or({}))
+      named.insert(chosen.job.id);
+  const auto is_kept = [&](const JobInput& input) {
+    const auto names_it = [&](const client::DataWish& wish) {
+      return wish.job == client::selector_of(input) || wish.job == std::to_string(input.job.value);
+    };
+    return !named.contains(input.job) &&
+           (std::ranges::contains(*request.job.spec.inputs, input.job, &JobInput::job) ||
+            std::ranges::any_of(request.data, names_it));
+  };
+  keep_input_conditions(rerun, is_kept, request.job.after);
 }
 
 /// The current files include the batch script. The job's options stay as they were.
@@ -121,6 +151,7 @@ Result<JobRequest> original_request(client::Session& session, const Rerun& rerun
 Result<JobId> submit_rerun(client::Session& session, JobRequest request, const Rerun& rerun,
                            const Surroundings& around, const client::Voice& voice) {
   warn_of_ignored_options(request, RunMode::detached);
+  keep_input_conditions(session, rerun, request);
   if (const auto& wish = request.job.checkpoint; wish && *wish->generation == Generation::unsaved)
     request.job.after.push_back({rerun.job.id, After::any});
   if (!rerun.uses_current_files)
@@ -144,9 +175,10 @@ Result<JobId> submit_unchanged(client::Session& session, const Rerun& rerun,
   const client::NotTaken not_taken(session, nullptr, voice);
   const Result<RequestId> id = client::draw_request_id();
   if (!id.ok()) return id.error();
-  wire::RerunJob request{id.value(),   rerun.job.id, false,
-                         rerun.tasks,  rerun.after,  client::enclosing_job(),
-                         rerun.resumes};
+  std::vector<Dependency> after = rerun.after;
+  keep_input_conditions(rerun, [](const JobInput&) { return true; }, after);
+  wire::RerunJob request{
+      id.value(), rerun.job.id, false, rerun.tasks, after, client::enclosing_job(), rerun.resumes};
   request.shell = client::shell_for(session);
   // A job of an earlier release has no PATH of its own.
   if (*request.shell) *request.caller = CallerState{config::pack_own_variables()};

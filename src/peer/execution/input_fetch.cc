@@ -88,19 +88,15 @@ InputFetch::InputFetch(Dependencies deps, JobId id, std::shared_ptr<const JobDes
 }
 
 void InputFetch::next_input() {
-  inputs_.empty() ? finish(std::move(fetched_)) : list(*input().layers, false);
-}
-
-void InputFetch::list(const std::vector<InputLayer>& beneath, bool only_compares) {
-  only_compares_ = only_compares;
+  if (inputs_.empty()) return finish(std::move(fetched_));
   listed_.clear();
-  unlisted_.assign(beneath.begin(), beneath.end());
+  unlisted_.assign(input().layers->begin(), input().layers->end());
   unlisted_.push_back({input().job, input().path, input().name, *input().tasks});
   list_next();
 }
 
 void InputFetch::list_next() {
-  if (unlisted_.empty()) return only_compares_ ? compare() : select();
+  if (unlisted_.empty()) return select();
   const InputLayer& layer = unlisted_.front();
   const JobRecord* producer = deps_.replicated.known_job(layer.job);
   if (producer == nullptr) return listed(Error{Code::busy, "the write-ahead log is not open"});
@@ -132,7 +128,7 @@ void InputFetch::list_next() {
   if (*input().is_by_task) request.tasks = layer.tasks;
   // A job that has been given back for its input does not hold its resources again meanwhile.
   const JobRecord* job = deps_.replicated.known_job(id_);
-  const bool is_patient = !only_compares_ && (job == nullptr || job->refused_by.empty());
+  const bool is_patient = job == nullptr || job->refused_by.empty();
   const auto found = [this, request](Result<MergedResults> merged) {
     if (!merged.ok()) return listed(Error{Code::busy, merged.error().message});
     add_absent_holders(deps_, *deps_.replicated.state(), request, merged.value().results);
@@ -150,9 +146,7 @@ void InputFetch::listed(Result<std::shared_ptr<const MergedResults>> listing) {
   const JobRecord* producer = deps_.replicated.known_job(layer.job);
   if (producer == nullptr) listing = Error{Code::busy, "the write-ahead log is not open"};
   if (!listing.ok())
-    return only_compares_
-               ? list_next()
-               : finish(input_error(listing.error().code, input(), listing.error().message));
+    return finish(input_error(listing.error().code, input(), listing.error().message));
   ListedLayer& entry =
       listed_.emplace_back(ListedLayer{layer, *producer, std::move(listing).value()});
   for (const JobId id : layer.redone_by)
@@ -176,10 +170,13 @@ void InputFetch::select() {
       ticket_,
       [wanted = input(), job = job_, layers = std::move(listed_), &store = deps_.store,
        intake = *input().is_by_task ? nullptr : fetched_.intake]() -> Result<Plan> {
+        const bool needs_success =
+            !std::ranges::contains(job->after, Dependency{wanted.job, After::any});
         Result<LayeredInput> selected =
             wanted.path.empty()
                 ? select_unsaved(*job->checkpoint, (*wanted.tasks)->first, layers.back())
-                : combine_layers(wanted, layers);
+            : wanted.is_overlay() ? select_overlay(layers.back())
+                                  : combine_layers(wanted, layers, needs_success);
         if (!selected.ok()) return std::move(selected).error();
         return plan(std::move(selected).value(), store, intake.get());
       },
@@ -235,12 +232,7 @@ void InputFetch::pull_next() {
 }
 
 void InputFetch::download_next() {
-  if (plan_.input.parts.empty()) {
-    const std::vector<artifact::TreeEntry>& entries = plan_.input.selected.entries;
-    return entries.size() > 1 && !input().omitted_layers->empty()
-               ? list(*input().omitted_layers, true)
-               : complete_input();
-  }
+  if (plan_.input.parts.empty()) return complete_input();
   const LayeredInput::Part& part = plan_.input.parts.back();
   download_.emplace(
       deps_.download, part.job, part.files, std::make_shared<transfer::SinkTarget>(fetched_.intake),
@@ -260,19 +252,6 @@ void InputFetch::downloaded(const transfer::Failures& failures) {
   }
   plan_.input.parts.pop_back();
   download_next();
-}
-
-void InputFetch::compare() {
-  deps_.pool.ask(
-      ticket_,
-      [wanted = input(), delivered = plan_.input.selected, layers = std::move(listed_)] {
-        return omission_warning(wanted, delivered, layers);
-      },
-      [this](const std::string& warning) {
-        if (!warning.empty()) plan_.input.warnings.push_back(warning);
-        complete_input();
-      },
-      Pool::Length::lengthy);
 }
 
 void InputFetch::complete_input() {

@@ -80,7 +80,6 @@ class InputFetch {
 
   const JobInput& input() const { return inputs_.front(); }
   void next_input();
-  void list(const std::vector<InputLayer>& beneath, bool only_compares);
   void list_next();
   void listed(Result<std::shared_ptr<const MergedResults>> listing);
   void select();
@@ -89,7 +88,6 @@ class InputFetch {
   void pull_next();
   void download_next();
   void downloaded(const transfer::Failures& failures);
-  void compare();
   void complete_input();
   void finish(Result<Fetched> result);
 
@@ -103,7 +101,6 @@ class InputFetch {
   Fetched fetched_;
   std::deque<InputLayer> unlisted_;
   std::vector<ListedLayer> listed_;
-  bool only_compares_ = false;
   std::map<JobId, std::shared_ptr<const MergedResults>> listings_;  ///< of all tasks
   Plan plan_;
   std::optional<ResultSearch> search_;

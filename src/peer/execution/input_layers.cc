@@ -4,7 +4,6 @@
 #include <set>
 
 #include "gpl/artifact/checkpoint_paths.h"
-#include "gpl/core/command_line.h"
 #include "gpl/core/grid.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
@@ -66,8 +65,12 @@ class LayerStack {
  public:
   explicit LayerStack(const JobInput& input) : result_{{input.name, {}, {}}} {}
 
+  /// The layers so far are what each task of a grid started with.
+  void begin_task_directories() { staged_ = std::exchange(entries_, {}); }
+
   Status add(const ListedLayer& listed, bool is_top) {
     const InputLayer& layer = listed.layer;
+    if (staged_) add_staged_files(listed);
     remove_deleted(listed);
     // A grid's source has no directory for each task.
     const JobInput part{layer.job, layer.path, layer.name,
@@ -81,12 +84,6 @@ class LayerStack {
         of_earlier_tasks_.emplace_back(listed.layer.redone_by, entry);
     }
     result_.parts.push_back({layer.job, layer.is_source, std::move(selected.value().files)});
-    if (const auto task = find_task(listed, listed.failed, TaskFate::unrepaired);
-        task && !layer.is_source)
-      result_.warnings.push_back(in_quotes(relative_path(layer.name)) +
-                                 " lacks the files of task " + format_task_id(*task) + " of " +
-                                 name_of_job(layer.job) +
-                                 ", which did not succeed and was not rerun");
     return success();
   }
 
@@ -133,16 +130,44 @@ class LayerStack {
     return some;
   }
 
+  /// Returns where the layer's path appears for this task.
+  static std::string name_for(const ListedLayer& listed, TaskId task) {
+    const InputLayer& layer = listed.layer;
+    if (!has_task_directories(listed)) return layer.name;
+    return joined({layer.name, task_directory(*grid_of(*listed.job.description), task),
+                   enclosed_path(layer.path)},
+                  "/");
+  }
+
+  void add_staged_files(const ListedLayer& listed) {
+    const JobShape& shape = listed.job.description->shape;
+    for (const TaskRange& tasks : tasks_among(shape, listed.layer.tasks.value_or(tasks_of(shape))))
+      for (TaskId task = tasks.first; task <= tasks.last; ++task.value) {
+        const TaskFate fate = fate_of(listed, task);
+        if ((fate != TaskFate::counts && fate != TaskFate::resumed) || !begun_.insert(task).second)
+          continue;
+        const std::string root = name_for(listed, task);
+        for (auto [path, entry] : *staged_) {
+          if (!is_at_or_below(path, listed.layer.name) ||
+              entries_.size() > artifact::max_tree_entries)
+            continue;
+          entry.path = root + path.substr(listed.layer.name.size());
+          place_entry(entries_, entry);
+        }
+      }
+  }
+
   void remove_deleted(const ListedLayer& listed) {
     const InputLayer& layer = listed.layer;
-    if (has_task_directories(listed)) return;
+    if (has_task_directories(listed) && !staged_) return;
     for (const auto& [task, path] : listed.listing->removed) {
       const bool is_inside = is_at_or_below(path, layer.path);
       const TaskFate fate = fate_of(listed, task);
       if ((!is_inside && !is_at_or_below(layer.path, path)) ||
           (fate != TaskFate::counts && fate != TaskFate::resumed))
         continue;
-      const std::string name = layer.name + (is_inside ? path.substr(layer.path.size()) : "");
+      const std::string name =
+          name_for(listed, array_task_of(task)) + (is_inside ? path.substr(layer.path.size()) : "");
       entries_.erase(name);
       erase_below(entries_, name);
     }
@@ -153,6 +178,8 @@ class LayerStack {
   }
 
   EntriesByPath entries_;
+  std::optional<EntriesByPath> staged_;
+  std::set<TaskId> begun_;  ///< have got `staged_`
   std::vector<std::pair<std::reference_wrapper<const std::vector<JobId>>, artifact::TreeEntry>>
       of_earlier_tasks_;
   LayeredInput result_;
@@ -160,38 +187,50 @@ class LayerStack {
 
 }  // namespace
 
-Result<LayeredInput> combine_layers(const JobInput& input, const std::vector<ListedLayer>& layers) {
+Result<LayeredInput> combine_layers(const JobInput& input, const std::vector<ListedLayer>& layers,
+                                    bool needs_success) {
+  // The producer and the jobs that it continues follow the layers that it started with.
+  const auto first_own = std::ranges::find_if(layers, [&](const ListedLayer& listed) {
+    return &listed == &layers.back() ||
+           (!listed.layer.is_source && std::ranges::contains(listed.layer.redone_by, input.job));
+  });
   LayerStack stack(input);
-  for (const ListedLayer& listed : layers)
-    if (Status added = stack.add(listed, &listed == &layers.back()); !added.ok())
-      return added.error();
+  for (auto at = layers.begin(); at != layers.end(); ++at) {
+    if (at == first_own && at != layers.begin() && has_task_directories(*at))
+      stack.begin_task_directories();
+    if (const auto task = find_task(*at, at->failed, TaskFate::unrepaired);
+        task && needs_success && at >= first_own)
+      return input_error(Code::invalid, input,
+                         "task " + format_task_id(*task) + " of " + name_of_job(at->layer.job) +
+                             " did not succeed. Rerun it too, or pass --after " +
+                             std::to_string(input.job.value) + ":any to do without its files");
+    if (Status added = stack.add(*at, &*at == &layers.back()); !added.ok()) return added.error();
+  }
   return stack.take();
 }
 
-std::string omission_warning(const JobInput& input, const SelectedInput& delivered,
-                             const std::vector<ListedLayer>& layers) {
-  LayerStack stack(input);
-  // A layer that cannot be read must not hide the others.
-  for (const ListedLayer& listed : layers) (void)stack.add(listed, false);
-  std::vector<artifact::TreeEntry> lacking = stack.take().selected.entries;
-  std::erase_if(lacking, [&](const artifact::TreeEntry& entry) {
-    return entry.type == artifact::EntryType::directory ||
-           std::ranges::binary_search(delivered.entries, entry.path, {},
-                                      &artifact::TreeEntry::path);
-  });
-  if (lacking.empty()) return "";
-  std::string job = std::to_string(input.job.value);
-  if (const auto& tasks = *input.tasks)
-    job += "." + format_task_id(tasks->first) +
-           (tasks->count() > 1 ? "-" + format_task_id(tasks->last) : "");
-  const std::string option =
-      job + "+:" + relative_path(input.path) +
-      (input.name == base_name(input.path) ? "" : "=" + relative_path(input.name));
-  return in_quotes(relative_path(input.name)) + " lacks " + counted(lacking.size(), "file") +
-         " that " + name_of_job(input.job) + " did not write, such as " +
-         in_quotes(relative_path(lacking.front().path)) +
-         (*input.is_whole ? ". To get the unchanged files of a grid, name one task"
-                          : ". For the whole directory, pass --data " + shell_words({option}));
+LayeredInput select_overlay(const ListedLayer& listed) {
+  const auto belongs = [&](TaskId task, const std::string& path) {
+    return fate_of(listed, task) == TaskFate::counts && lies_in_a_folder(path) &&
+           !is_at_or_below(path, ".gpl") && !is_tree_note(path);
+  };
+  LayeredInput overlay{{".", {}, {}}, {{listed.job.id, false, {}}}};
+  for (const auto& [task, path] : listed.listing->removed)
+    if (belongs(task, path)) overlay.selected.removed.push_back(path);
+  std::set<std::string_view> seen;  // the first node's version counts
+  for (const wire::ResultFile& file : listed.listing->results.files) {
+    if (!belongs(file.task, file.path) || !seen.insert(file.path).second) continue;
+    if (!file.is_folder && (!*file.stored || !(*file.stored)->unavailable.empty())) {
+      overlay.warnings.resize(
+          1, "some output files of " + name_of_job(listed.job.id) + " are unavailable");
+      continue;
+    }
+    overlay.selected.entries.push_back(tree_entry_of(file, file.path));
+    if (!file.is_folder && !file.is_link) overlay.parts.front().files.push_back(file);
+  }
+  for (const wire::MissingFiles& missing : *listed.listing->results.missing)
+    if (!missing.message.empty()) overlay.warnings.push_back(missing.message);
+  return overlay;
 }
 
 Result<LayeredInput> select_unsaved(const CheckpointWish& checkpoint, TaskId task,

@@ -32,12 +32,14 @@ struct LayeredInput {
   std::vector<std::string> warnings = {};
 };
 
-/// `layers` starts with the lowest. Errors are those of `select_input`.
-Result<LayeredInput> combine_layers(const JobInput& input, const std::vector<ListedLayer>& layers);
+/// `layers` starts with the lowest. Errors are those of `select_input`. With `needs_success`, it is
+/// also Code::invalid if a task failed and no rerun has repeated it.
+Result<LayeredInput> combine_layers(const JobInput& input, const std::vector<ListedLayer>& layers,
+                                    bool needs_success);
 
-/// Returns a warning if `layers` have a file that `delivered` lacks, or else "".
-std::string omission_warning(const JobInput& input, const SelectedInput& delivered,
-                             const std::vector<ListedLayer>& layers);
+/// Selects all output files and deletions for JobInput::is_overlay. Missing files cause only
+/// warnings, because a session must be able to start after its job's machine was lost.
+LayeredInput select_overlay(const ListedLayer& listed);
 
 /// Selects the files that the task of `earlier` wrote after its last checkpoint.
 Result<LayeredInput> select_unsaved(const CheckpointWish& checkpoint, TaskId task,

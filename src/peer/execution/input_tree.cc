@@ -230,6 +230,7 @@ artifact::Manifest compose_tree(const artifact::Manifest& base,
                                 const CheckpointWish* checkpoint) {
   EntriesByPath entries;
   for (const SelectedInput& input : inputs) {
+    if (input.name == ".") continue;
     entries.erase(input.name);
     erase_below(entries, input.name);
     for (const artifact::TreeEntry& entry : input.entries)
@@ -237,6 +238,14 @@ artifact::Manifest compose_tree(const artifact::Manifest& base,
         place_entry(entries, entry);
   }
   for (const artifact::TreeEntry& entry : base.entries) place_entry(entries, entry);
+  for (const SelectedInput& input : inputs) {
+    if (input.name != ".") continue;
+    for (const std::string& path : input.removed) {
+      entries.erase(path);
+      erase_below(entries, path);
+    }
+    for (const artifact::TreeEntry& entry : input.entries) place_entry(entries, entry);
+  }
   return manifest_of(std::move(entries));
 }
 

@@ -19,6 +19,7 @@ struct SelectedInput {
   std::vector<artifact::TreeEntry> entries;
   /// The regular files among them, under the paths that they have in their job.
   std::vector<wire::ResultFile> files;
+  std::vector<std::string> removed = {};  ///< only for an overlay, whose name is "."
 };
 
 /// Reports lost files as unreachable if one of `tasks` wrote them. An unreachable peer has a copy
@@ -39,7 +40,8 @@ artifact::TreeEntry tree_entry_of(const wire::ResultFile& file, std::string path
 /// Places the inputs in order, each replacing earlier ones at its name, and then `base` on top. The
 /// client has removed the job's own files at those names, so `base` has only entries with
 /// precedence: data that was named later, or a checkpoint. If `base` is a checkpoint, pass its
-/// directory as `checkpoint`; nothing in there is taken from an input.
+/// directory as `checkpoint`; nothing in there is taken from an input. Overlays go on top of all
+/// that.
 artifact::Manifest compose_tree(const artifact::Manifest& base,
                                 const std::vector<SelectedInput>& inputs,
                                 const CheckpointWish* checkpoint);

@@ -177,13 +177,9 @@ class SubmitAnswer : public AnsweringWith<SubmitContext> {
 
   /// Refuses the request unless the submitter may read the files of every job that it takes from.
   bool may_use_inputs(const ClusterState& state) {
-    for (JobInput& input : *asked_.job.spec.inputs) {
+    for (const JobInput& input : *asked_.job.spec.inputs) {
       for (const InputLayer& layer : *input.layers)
         if (session().job_for(question(), layer.job, true) == nullptr) return false;
-      std::erase_if(*input.omitted_layers, [&](const InputLayer& layer) {
-        const JobRecord* job = state.find_job(layer.job);
-        return job == nullptr || (!session().has_every_right() && !session().owns(*job));
-      });
       const JobRecord* producer = state.find_job(input.job);
       if (producer != nullptr && session().job_for(question(), input.job, true) == nullptr)
         return false;

@@ -112,31 +112,19 @@ const char* reason_for_denial(const Caller& caller) {
   return "this request is not allowed on this kind of connection";
 }
 
-bool has_layer(const JobRecord& job, bool only_lists,
-               const std::function<bool(const InputLayer&)>& matches) {
+bool has_source_from(const JobRecord& job, JobId producer, const std::string& path) {
   return std::ranges::any_of(*job.description->spec.inputs, [&](const JobInput& input) {
-    return std::ranges::any_of(*input.layers, matches) ||
-           (only_lists && std::ranges::any_of(*input.omitted_layers, matches));
-  });
-}
-
-bool has_input_from(const JobRecord& job, JobId producer, bool only_lists) {
-  return consumes(job, producer) ||
-         has_layer(job, only_lists, [&](const InputLayer& layer) { return layer.job == producer; });
-}
-
-bool has_source_from(const JobRecord& job, JobId producer, const std::string& path,
-                     bool only_lists) {
-  return has_layer(job, only_lists, [&](const InputLayer& layer) {
-    return layer.job == producer && layer.is_source && is_at_or_below(path, layer.path);
+    return std::ranges::any_of(*input.layers, [&](const InputLayer& layer) {
+      return layer.job == producer && layer.is_source && is_at_or_below(path, layer.path);
+    });
   });
 }
 
 bool needs_chunks(const JobRecord& job, const wire::ResultChunks& chunks) {
-  if (!*chunks.source) return has_input_from(job, chunks.job, false);
+  if (!*chunks.source) return consumes(job, chunks.job);
   return !chunks.locations.empty() &&
          std::ranges::all_of(chunks.locations, [&](const wire::ChunkLocation& location) {
-           return has_source_from(job, chunks.job, location.path, false);
+           return has_source_from(job, chunks.job, location.path);
          });
 }
 
@@ -144,8 +132,8 @@ bool is_needed_for(const ClusterState& state, const JobRecord& job, const wire::
   if (const auto* manifest = std::get_if<wire::FetchManifest>(&request))
     return uses_tree(job, manifest->tree);
   if (const auto* results = std::get_if<wire::AskResults>(&request))
-    return *results->source ? has_source_from(job, results->job, *results->below, true)
-                            : has_input_from(job, results->job, true);
+    return *results->source ? has_source_from(job, results->job, *results->below)
+                            : consumes(job, results->job);
   if (const auto* chunks = std::get_if<wire::FetchChunks>(&request))
     return needs_chunks(job, chunks->results->value());
   if (const auto* secrets = std::get_if<wire::AskSecrets>(&request))
@@ -268,8 +256,8 @@ bool is_needed_by_worker(const ClusterState& state, PeerId worker, const wire::Q
 
 bool needs_content(const ClusterState& state, PeerId worker, const wire::AskResults& request) {
   return runs_job(state, worker, [&](const JobRecord& job) {
-    return *request.source ? has_source_from(job, request.job, *request.below, false)
-                           : has_input_from(job, request.job, false);
+    return *request.source ? has_source_from(job, request.job, *request.below)
+                           : consumes(job, request.job);
   });
 }
 

@@ -1,0 +1,56 @@
+"""Where --data appears in a job."""
+import json
+import os
+
+import pytest
+from capabilities import needs
+from continuity import one_worker, shell, write
+from members import ok, refused
+
+node = pytest.fixture(one_worker)
+pytestmark = needs("uts_namespace")
+
+
+def test_an_input_replaces_the_stale_copy_at_its_own_path(node):
+    write(node, {"data/tokens/train": "old"})
+    first, second = (node.submit(*shell(f"echo {text} > data/tokens/train")) for text in ("one", "two"))
+    read = ("--", "cat", "data/tokens/train", "tokens/train")
+    job = node.submit("--data", f"{first}:data/tokens", *read)
+    assert ok(node, "attach", job).split() == ["one", "one"]
+    for options in ((), ("--as-it-was",)):
+        assert ok(node, "attach", ok(node, "rerun", *options, job)).split() == ["one", "one"]
+        again = ok(node, "rerun", *options, "--data", f"{second}:data/tokens", job)
+        assert ok(node, "attach", again).split() == ["two", "two"]
+    write(node, {"tokens/train": "other"})
+    assert ok(node, "run", "--data", f"{first}:data/tokens", *read).split() == ["one", "other"]
+    assert "--no-stage" in refused(node, "run", "--no-stage", "--data", f"{first}:data/tokens", *read, code=2)
+
+
+def test_data_of_the_project_keeps_its_path_and_its_base_name(node):
+    write(node, {".gitignore": "sets", "sets/a/train/x": "a\n", "sets/b/train/x": "b\n", "sets/c/x": "c\n"})
+    job = node.submit("--data", "sets/a/train", "--data", "sets/b/train/", "--data", node.place.work / "sets/c",
+                      "--", "cat", "sets/a/train/x", "sets/b/train/x", "sets/c/x", "train/x", "c/x")
+    for each in (job, ok(node, "rerun", job), ok(node, "rerun", "--as-it-was", job)):
+        assert ok(node, "attach", each).split() == ["a", "b", "c", "b", "c"]
+        assert json.loads(ok(node, "status", "--json", each))["jobs"][0]["stage"] == []
+    assert ok(node, "data").count("sets/c") == 1
+
+
+def test_data_reaches_wherever_stage_does(node, tmp_path):
+    write(node, {".gitignore": "secret\nset", "secret": "s\n", "../beside/x": "x\n", "set/plain": ""})
+    (tmp_path / "blob").write_text("linked\n")
+    os.symlink(tmp_path / "blob", node.place.work / "set/link")
+    assert ok(node, "run", "--data", ".", "--", "cat", "secret") == "s"
+    assert ok(node, "run", "--data", "../beside", *shell("cat ../beside/x beside/x")).split() == ["x", "x"]
+    assert ok(node, "run", "--data", "set", *shell("test ! -L set/link && cat set/link")) == "linked"
+
+
+def test_an_argument_that_is_a_data_path_names_the_copy(node, tmp_path):
+    corpus = tmp_path / "corpus.txt"
+    corpus.write_text("text")
+    write(node, {"sets/x": "", "train": ""})
+    inside = node.place.work / "sets/x"
+    job = node.submit("--data", corpus, "--data", inside, "--data", "train=t",
+                      "--", "echo", corpus, f"--file={corpus}", inside, "sets/x", "train", f"{corpus}.bak")
+    expected = f"corpus.txt --file=corpus.txt sets/x sets/x train {corpus}.bak"
+    assert ok(node, "attach", job) == ok(node, "attach", ok(node, "rerun", job)) == expected
