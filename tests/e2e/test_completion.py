@@ -112,7 +112,7 @@ def test_bash_leaves_the_command_to_its_own_completion(place):
 
 
 def test_bash_offers_the_jobs_that_have_files(place):
-    assert place("run", "--quiet", "--", "touch", "made").returncode == 0
+    assert place("run", "--out", "", "--quiet", "--", "touch", "made").returncode == 0
     assert offered_by_bash(place, "gpl", "get", "") == {"last", "all", "1"}
 
 

@@ -174,7 +174,7 @@ def test_a_disk_that_the_job_fills_is_the_jobs_own_affair(run, small_disk):
 
 def test_a_full_disk_does_not_lose_what_a_job_has_made(run, small_disk):
     fill = "echo x >result; for f in 1 2 3; do dd if=/dev/zero of=fill$f bs=512; done 2>/dev/null"
-    done = small_disk(f"{{ gpl run -- sh -c '{fill}; exit 0'; gpl history >/dev/null;"
+    done = small_disk(f"{{ gpl run --out '' -- sh -c '{fill}; exit 0'; gpl history >/dev/null;"
                       "gpl get last result --into kept; cat kept/result; }")
     assert lines(done.stdout) == ["x"], done.stderr
 

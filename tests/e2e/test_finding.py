@@ -113,7 +113,7 @@ def test_a_name_of_two_active_jobs_is_not_guessed_and_an_array_gets_a_new_limit(
 
 def test_plain_runs_have_names_too(run):
     for text in ("old", "new"):
-        said(run, "run", "--name", "base", "--", "sh", "-c", f"echo {text} > m")
+        said(run, "run", "--out", "", "--name", "base", "--", "sh", "-c", f"echo {text} > m")
     assert "several jobs" in said(run, "forget", "base", code=2)
     said(run, "get", "base")
     assert (run.work / "m").read_text() == "new\n"
@@ -125,8 +125,8 @@ def test_the_limits_of_history_persist_and_a_package_list_outlives_its_first_job
     assert "kept for 90d" in said(run, "history", "--keep", "90d")
     said(run, "history", "--keep-jobs", "1000")
     python = install(run, "1.0")
-    said(run, "run", "--environment", python, "--", "true")
-    said(run, "run", "--environment", python, "--", "touch", "model")
+    said(run, "run", "--out", "", "--environment", python, "--", "true")
+    said(run, "run", "--out", "", "--environment", python, "--", "touch", "model")
     assert sum(path.read_bytes().count(b"rarelib 1.0") for path in (peer.state() / "peer/log").iterdir()) == 1
     peer.restart()
     limits = json.loads(said(run, "history", "--limits", "--json"))

@@ -122,7 +122,7 @@ def test_ls_and_in_place_serve_local_runs(node):
     log = node.place.work / "log"
     log.write_text("one\n")
     with log.open() as reader:
-        ok(node, "run", "--local", "--", "sh", "-c", "echo two >> log")
+        ok(node, "run", "--out", "", "--local", "--", "sh", "-c", "echo two >> log")
         assert listed(node, "--local", "last") == [(0, "log", 8)]
         ok(node, "get", "--in-place", "--local", "last")
         assert reader.read() == "one\ntwo\n"

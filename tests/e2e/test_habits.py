@@ -133,7 +133,7 @@ def test_no_filter_that_a_repository_names_is_run(run):
 def test_get_brings_files_as_often_as_one_asks(either):
     run = either
     for word in "ab":
-        name = re.search(r"gpl get (L?)", said(run, "run", "--", "sh", "-c", f"echo {word} > made"))[1]
+        name = re.search(r"gpl get (L?)", said(run, "run", "--out", "", "--", "sh", "-c", f"echo {word} > made"))[1]
     for _ in range(2):
         said(run, "get", f"{name}1", f"{name}2", "ma*")
         assert run.bash(f"cat {name}[12]/made; rm -r {name}[12]").stdout == b"a\nb\n"
@@ -142,7 +142,7 @@ def test_get_brings_files_as_often_as_one_asks(either):
     assert [path.read_text() for path in walk(run.state, "made")] == ["b\n"]
 
     steps = "; ".join(f"echo {step} > ckpt/last; echo; {gate(run, step)}" for step in "123")
-    client = run.start("run", "--", "sh", "-c", f"mkdir ckpt; touch other; {steps}")
+    client = run.start("run", "--out", "", "--", "sh", "-c", f"mkdir ckpt; touch other; {steps}")
     for step in "12":
         client.stdout.readline()
         assert "has not ended" in said(run, "get", "last", "ckpt/*")
@@ -278,7 +278,7 @@ def test_rerun_takes_the_failed_ones_of_jobs_and_tasks(peer, run):
 
 def test_a_name_is_one_job_and_a_pattern_all_that_match(peer, run):
     for name in ("Llama", "train", "train"):
-        said(run, "run", "--name", name, "--", "sh", "-c", f"echo {name} | tee made")
+        said(run, "run", "--out", "", "--name", name, "--", "sh", "-c", f"echo {name} | tee made")
     assert said(run, "logs", "Llama") == "Llama\n"
     said(run, "get", "Llama", "made")
     assert (run.work / "made").read_text() == "Llama\n"
@@ -286,7 +286,7 @@ def test_a_name_is_one_job_and_a_pattern_all_that_match(peer, run):
     assert "no job is named 'trian'" in said(run, "cancel", "trian", code=2)
     said(run, "submit", "--name", "train", "--", "sleep", "600")
     assert [said(run, "status", "-q", word).split() for word in ("train", "tr*")] == [["4"], ["2", "3", "4"]]
-    said(run, "run", "--name", "tr[a]in", "--", "false", code=1)
+    said(run, "run", "--out", "", "--name", "tr[a]in", "--", "false", code=1)
     assert said(run, "status", "-q", "tr[a]in") == "5\n"
     said(run, "cancel", "train")
     said(run, "submit", "--name", "tr[b]in", "--", "sleep", "0.5")
@@ -325,7 +325,8 @@ def test_a_shell_inside_a_job_is_hung_up_with_it_and_runs_nothing_half_typed(pee
 def test_each_task_has_its_checkpoint_and_counts_its_tries(peer, run):
     run.bash("mkdir -p runs/ckpt; touch runs/ckpt/staged; for i in $(seq 300); do echo > $i; done")
     script = "cd runs/ckpt; [ $GPL_ATTEMPT != 2 ] || rm staged; touch $GPL_TASK_ID.$GPL_ATTEMPT; [ $GPL_ATTEMPT = 3 ] && echo *"
-    out = said(run, "run", "-q", "--array", "0-1", "--retries", "2", "--checkpoint", "./runs/ckpt/", "--", "sh", "-c", script)
+    out = said(run, "run", "--out", "", "-q", "--array", "0-1", "--retries", "2", "--checkpoint", "./runs/ckpt/",
+               "--", "sh", "-c", script)
     lines = [line for line in out.splitlines() if not (IS_PORTABLE and "whether that save is whole" in line)]
     assert sorted(lines) == ["[0] 0.1 0.2 0.3", "[1] 1.1 1.2 1.3"]
     said(run, "get", "1.1", "--into", "got")
@@ -403,7 +404,7 @@ def test_words(one_cpu):
     assert "did you mean" not in said(run, "worker", "--sytem", code=2)
     assert "--memory 16 means 16 bytes" in said(run, "run", "--memory", "16", "--", "true")
     assert "--name needs a value" in said(run, "submit", "--name", "--quiet", "--", "true", code=2)
-    assert "gpl get L1" in said(run, "run", "--local", "--", "touch", "local")
+    assert "gpl get L1" in said(run, "run", "--out", "", "--local", "--", "touch", "local")
     assert said(run, "logs", "L1") == "" and "job L1" in said(run, "get", "L1")
     assert "has stopped" in said(run, "worker", "stop") and "no worker" in said(run, "worker", "stop", code=1)
 

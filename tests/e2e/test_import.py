@@ -109,8 +109,8 @@ def test_the_jobs_of_child_peers_are_imported_whole(run):
     succeed(run, "run", "--", "true")
     (run.work / "input").write_text("source\n")
     command = "cat input; seq 9999 >&2; echo $COLOUR > model; mkdir ck; echo saved > ck/state; exit 3"
-    assert run("run", "--name", "train", "--checkpoint", "ck", "--env", "COLOUR=green", "--", "sh", "-c", command,
-               env=IN_ALLOCATION).returncode == 3
+    assert run("run", "--out", "", "--name", "train", "--checkpoint", "ck", "--env", "COLOUR=green",
+               "--", "sh", "-c", command, env=IN_ALLOCATION).returncode == 3
     run("run", "--array", "0-2", "--out", "out*", "--", "sh", "-c",
         "echo $GPL_TASK_ID | tee out$GPL_TASK_ID; [ $GPL_TASK_ID != 1 ]",
         env=IN_ALLOCATION)

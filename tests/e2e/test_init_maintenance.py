@@ -114,7 +114,7 @@ def test_removal_deletes_everything_but_only_after_jobs_and_downloads(lab):
     assert "nothing was removed, because the cluster has 1 unfinished job" in init(laptop, "--remove", code=1)
     ok(laptop, "cancel", held)
     ok(laptop, "run", "--on", "lab2", "--out", "fetched", "--", "sh", "-c", "echo 1 > fetched")
-    ok(laptop, "run", "--on", "lab1", "--", "sh", "-c", "echo weights > model")
+    ok(laptop, "run", "--out", "", "--on", "lab1", "--", "sh", "-c", "echo weights > model")
     report = init(laptop, "--remove", code=1)
     assert "whose results may be the only copy" in report and "gpl remains on lab1," in report
     assert files_of_gpl(lab2) == []

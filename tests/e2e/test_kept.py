@@ -8,12 +8,12 @@ from test_results import PYTHON, tree
 
 
 def test_files_that_were_not_asked_for_are_kept_and_named(run):
-    done = run("run", "--", "sh", "-c", "echo x >model.pt; mkdir d; echo y >d/log.csv; exit 3")
+    done = run("run", "--out", "", "--", "sh", "-c", "echo x >model.pt; mkdir d; echo y >d/log.csv; exit 3")
     assert done.returncode == 3 and done.stdout == b""
     assert len(lines(done.stderr)) == 1
     said = done.stderr.decode()
     assert said.startswith("gpl: 2 new files") and "model.pt" in said and "d/log.csv" in said
-    assert "gpl get 1" in said and "--out" in said
+    assert "gpl get 1" in said
     assert tree(run.work) == []
     got = run("get", "last")
     assert got.returncode == 0
@@ -22,24 +22,24 @@ def test_files_that_were_not_asked_for_are_kept_and_named(run):
 
 def test_new_and_changed_are_told_apart(run):
     (run.work / "old").write_text("x\n")
-    done = run("run", "--", "sh", "-c", "echo more >>old; echo y >new")
+    done = run("run", "--out", "", "--", "sh", "-c", "echo more >>old; echo y >new")
     assert "1 new and 1 changed" in done.stderr.decode()
 
 
 def test_nohup_does_not_lose_a_model_unannounced(run):
-    done = run.bash("nohup gpl run -- sh -c 'echo epoch; echo x >model.pt' >log", cwd=run.work)
+    done = run.bash("nohup gpl run --out '' -- sh -c 'echo epoch; echo x >model.pt' >log", cwd=run.work)
     # nohup sends stderr where stdout goes when it is a terminal; here it stays what it was.
     both = (run.work / "log").read_bytes() + done.stderr
     assert b"epoch" in both and b"model.pt" in both and b"gpl get 1" in both
 
 
 def test_the_line_appears_in_a_log_file_too(run):
-    run.bash("nohup gpl run -- sh -c 'echo x >model.pt' >log 2>&1", cwd=run.work)
+    run.bash("nohup gpl run --out '' -- sh -c 'echo x >model.pt' >log 2>&1", cwd=run.work)
     assert b"model.pt" in (run.work / "log").read_bytes()
 
 
 def test_quiet_keeps_without_a_word(run):
-    done = run("run", "--quiet", "--", "sh", "-c", "echo x >model.pt")
+    done = run("run", "--out", "", "--quiet", "--", "sh", "-c", "echo x >model.pt")
     assert (done.returncode, done.stdout, done.stderr) == (0, b"", b"")
     assert run("get", "last", "--quiet").stderr == b""
     assert tree(run.work) == ["model.pt"]
@@ -47,7 +47,7 @@ def test_quiet_keeps_without_a_word(run):
 
 def test_a_run_that_made_nothing_leaves_nothing(run):
     (run.work / "data").write_text("x\n")
-    done = run("run", "--", "sh", "-c", "cat data; mkdir empty; echo t >$TMPDIR/t; exit 5")
+    done = run("run", "--", "sh", "-c", "cat data; echo t >$TMPDIR/t; exit 5")
     assert (done.returncode, done.stderr) == (5, b"")
     assert run("history").stdout == b""
     got = run("get", "last")
@@ -64,7 +64,7 @@ def test_reading_and_touching_the_times_of_staged_files_makes_no_result(run):
 
 def test_a_change_of_the_same_size_with_the_old_time_is_found(run):
     (run.work / "data").write_text("aaaa\n")
-    done = run("run", "--", "sh", "-c",
+    done = run("run", "--out", "", "--", "sh", "-c",
                "touch -r data ref; printf 'bbbb\\n' >data; touch -r ref data; rm ref")
     assert b"data" in done.stderr
     assert run("get", "last", "--force").returncode == 0
@@ -90,7 +90,7 @@ def test_pycache_is_no_result(run):
 
 def test_a_file_beside_a_read_only_folder_is_kept_for_an_ordinary_user(run):
     run.give_to_nobody()
-    done = run.command(*as_nobody(), run.gpl, "run", "--", "sh", "-c",
+    done = run.command(*as_nobody(), run.gpl, "run", "--out", "", "--", "sh", "-c",
                        "mkdir ro; echo x >ro/file; chmod 555 ro")
     assert b"ro/file" in done.stderr
     got = run.command(*as_nobody(), run.gpl, "get", "last")
@@ -111,7 +111,7 @@ def test_kept_files_of_a_killed_gpl_are_found(run):
 
 def test_get_takes_jobs_patterns_and_a_folder(run):
     for name in ("one", "two", "three"):
-        run("run", "--quiet", "--", "sh", "-c", f"mkdir d; echo {name} >d/{name}; echo l >log")
+        run("run", "--out", "", "--quiet", "--", "sh", "-c", f"mkdir d; echo {name} >d/{name}; echo l >log")
     assert run("get", "2", "d/*", "--into", "second").returncode == 0
     assert tree(run.work / "second") == ["d/two"]
     assert run("get", "1,3", "log", "--into", "both").returncode == 0
@@ -128,7 +128,7 @@ def test_get_takes_jobs_patterns_and_a_folder(run):
 
 def test_get_does_not_replace_what_was_changed_here_since(run):
     (run.work / "data").write_text("staged\n")
-    run("run", "--quiet", "--", "sh", "-c", "echo job >data")
+    run("run", "--out", "", "--quiet", "--", "sh", "-c", "echo job >data")
     time.sleep(0.02)
     (run.work / "data").write_text("mine\n")
     done = run("get", "last")
@@ -139,12 +139,12 @@ def test_get_does_not_replace_what_was_changed_here_since(run):
 
 
 def test_get_may_be_repeated(run):
-    run("run", "--quiet", "--", "sh", "-c", "echo x >file")
+    run("run", "--out", "", "--quiet", "--", "sh", "-c", "echo x >file")
     assert [run("get", "last").returncode for _ in range(3)] == [0, 0, 0]
 
 
 def test_get_says_no_when_nothing_matches(run):
-    run("run", "--quiet", "--", "sh", "-c", "echo x >file")
+    run("run", "--out", "", "--quiet", "--", "sh", "-c", "echo x >file")
     done = run("get", "last", "*.png", "--into", "made")
     assert not (run.work / "made").exists()
     assert done.returncode == 1 and done.stderr.startswith(b"gpl: get: ")
@@ -155,7 +155,7 @@ def test_get_says_no_when_nothing_matches(run):
 
 
 def test_get_never_writes_through_a_link_that_leads_out(run):
-    run("run", "--quiet", "--", "sh", "-c", "mkdir out; echo x >out/file")
+    run("run", "--out", "", "--quiet", "--", "sh", "-c", "mkdir out; echo x >out/file")
     (run.base / "elsewhere").mkdir()
     (run.work / "out").symlink_to(run.base / "elsewhere")
     assert run("get", "last").returncode == 1
@@ -163,7 +163,7 @@ def test_get_never_writes_through_a_link_that_leads_out(run):
 
 
 def test_get_as_json(run):
-    run("run", "--quiet", "--", "sh", "-c", "printf 12345 >file; ln -s file link")
+    run("run", "--out", "", "--quiet", "--", "sh", "-c", "printf 12345 >file; ln -s file link")
     answer = json.loads(run("get", "last", "--json").stdout)
     assert answer["schema"] == 1
     assert answer["jobs"][0]["job"] == 1
@@ -172,8 +172,8 @@ def test_get_as_json(run):
 
 
 def test_history_lists_the_runs_with_files(run):
-    run("run", "--quiet", "--", "true")
-    run("run", "--quiet", "--name", "my run", "--", "sh", "-c", "echo x >file; exit 3")
+    run("run", "--out", "", "--quiet", "--", "true")
+    run("run", "--out", "", "--quiet", "--name", "my run", "--", "sh", "-c", "echo x >file; exit 3")
     table = lines(run("history").stdout)
     assert len(table) == 2
     assert table[0].split()[0] == "JOB"

@@ -25,7 +25,7 @@ def disk(run):
 
 
 def test_colliding_results_are_refused_and_can_be_fetched_separately(disk, run, peer):
-    run("run", "--", "sh", "-c", "echo lower > name; echo upper > NAME", check=True)
+    run("run", "--out", "", "--", "sh", "-c", "echo lower > name; echo upper > NAME", check=True)
     refused = run("get", "1", "--into", disk)
     assert refused.returncode == 1 and b"differs only in case" in refused.stderr
     assert list(disk.iterdir()) == []

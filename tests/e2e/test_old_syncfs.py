@@ -18,7 +18,7 @@ def failing(run, path=None):
 
 
 def test_a_download_of_many_files_fails(run):
-    ok(run, "run", "--", "sh", "-c", "echo 1 | tee $(seq 100)")
+    ok(run, "run", "--out", "", "--", "sh", "-c", "echo 1 | tee $(seq 100)")
     done = run.command(*OLD_KERNEL, *failing(run), run.gpl, "get", "last")
     assert done.returncode == 1 and b"Input/output error" in done.stderr
 
@@ -27,7 +27,7 @@ def test_a_download_fails_after_an_error_in_an_early_sync(run):
     tracer = ["strace", "-f", "-o", run.base / "trace", "-e", "trace=fdatasync", "-e", "inject=fdatasync:error=EIO"]
     peer = Peer(run).start()
     try:
-        ok(run, "run", "--", "sh", "-c", "head -c 20M /dev/urandom > model")
+        ok(run, "run", "--out", "", "--", "sh", "-c", "head -c 20M /dev/urandom > model")
         done = run.command(*tracer, run.gpl, "get", "last")
         assert done.returncode == 1 and b"Input/output error" in done.stderr
         assert not (run.work / "model").exists()

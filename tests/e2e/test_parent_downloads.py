@@ -46,7 +46,7 @@ def take_advice(run, text):
 
 def test_a_plain_get_only_creates_files_and_only_in_the_project(run, top, job_prefix):
     job = job_prefix + "1"
-    messages(run, "run", "--", "sh", "-c", "echo new | tee ../model ../config ../../outside")
+    messages(run, "run", "--out", "", "--", "sh", "-c", "echo new | tee ../model ../config ../../outside")
     assert listed(run, job) == {"../model", "../config", "../../outside"}
     assert listed(run, job, top / "model", "./../config", "**") == {"../model", "../config"}
     assert "left out" in messages(run, "get", job, "--into", "copy", code=1)
@@ -62,13 +62,13 @@ def test_a_plain_get_only_creates_files_and_only_in_the_project(run, top, job_pr
 def test_each_of_several_jobs_stays_in_its_directory(run, top, job_prefix):
     jobs = [job_prefix + "1", job_prefix + "2"]
     for job in jobs:
-        messages(run, "run", "--", "sh", "-c", f"printf {job} > ../model")
+        messages(run, "run", "--out", "", "--", "sh", "-c", f"printf {job} > ../model")
     messages(run, "get", *jobs, "..")
     assert [(run.work / job / "gpl-parent-1/model").read_text() for job in jobs] == jobs
 
 
 def test_the_advice_for_a_hook_makes_a_separate_copy(run, top):
-    messages(run, "run", "--no-git", "--", "install", "-D", "/dev/null", "../.git/hooks/pre-commit")
+    messages(run, "run", "--out", "", "--no-git", "--", "install", "-D", "/dev/null", "../.git/hooks/pre-commit")
     take_advice(run, messages(run, "get", "L1", "--into", "copy", code=1))
     take_advice(run, messages(run, "get", "L1"))
     assert list(top.rglob("pre-commit")) == [run.work / "job-L1/.git/hooks/pre-commit"]
@@ -84,7 +84,7 @@ def test_a_grid_and_a_source_stay_in_their_directories(run, top, peer):
 
 def test_a_plain_get_replaces_its_own_download_until_that_is_edited(run, top, job_prefix):
     for number in "1", "2":
-        messages(run, "run", "--", "sh", "-c", f"echo {number} > ../model")
+        messages(run, "run", "--out", "", "--", "sh", "-c", f"echo {number} > ../model")
         messages(run, "get", job_prefix + number)
         assert (top / "model").read_text() == f"{number}\n"
     (top / "model").write_text("mine")
@@ -92,7 +92,7 @@ def test_a_plain_get_replaces_its_own_download_until_that_is_edited(run, top, jo
 
 
 def test_a_changed_mode_is_reported_and_advice_in_another_directory_stays_there(run, top):
-    messages(run, "run", "--", "chmod", "700", "../config")
+    messages(run, "run", "--out", "", "--", "chmod", "700", "../config")
     assert "left out ../config" in messages(run, "get", "L1", code=1)
     run.work = top
     take_advice(run, messages(run, "get", "L1", code=1))

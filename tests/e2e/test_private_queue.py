@@ -128,8 +128,8 @@ def test_where_no_daemon_may_stay_a_run_leaves_a_job_and_no_process(run, case):
     else:
         run.env["SLURM_JOB_ID"] = "7"
     (run.work / "input").write_text("source\n")
-    assert ok(run, "run", "--", "sh", "-c", "cat input; echo weights > model") == "source"
-    assert len(ok(run, "run", "--array", "0-1", "--", "echo", "task").splitlines()) == 2
+    assert ok(run, "run", "--out", "", "--", "sh", "-c", "cat input; echo weights > model") == "source"
+    assert len(ok(run, "run", "--out", "", "--array", "0-1", "--", "echo", "task").splitlines()) == 2
     eventually(lambda: not alive())
     assert (ok(run, "logs", "1"), ok(run, "logs", "2.1")) == ("source", "task")
     ok(run, "get", "1")

@@ -78,7 +78,7 @@ def test_top_scrolls_and_follows_a_log_and_restores_the_terminal(run, worker):
 
 def test_get_prints_a_few_lines_for_many_files(run, worker):
     script = "for i in $(seq 30); do echo job > a-rather-long-name-of-a-checkpoint-file-$i; done"
-    run("run", "--", "sh", "-c", script, check=True)
+    run("run", "--out", "", "--", "sh", "-c", script, check=True)
     line = run("get", "1").stderr.decode()
     assert line.endswith(" more (see gpl ls 1)\n") and len(line) < 300
     for path in run.work.glob("a-rather-*"):

@@ -30,7 +30,7 @@ def files(directory):
 
 
 def test_get_moves_an_ignored_file_aside(project):
-    messages(project, "run", *APPEND)
+    messages(project, "run", "--out", "", *APPEND)
     assert "renamed your table.csv to table.csv.gpl-1-local" in messages(project, "get", "last")
     assert files(project.work) == {"table.csv": "new\n", "table.csv.gpl-1-local": "earlier\n"}
 
@@ -50,10 +50,10 @@ def test_the_renamed_file_is_not_sent_with_the_next_job(project):
 def test_a_file_that_the_job_received_is_replaced(project, download):
     (project.work / "notes").write_text("earlier\n")
     os.symlink("nowhere", project.work / "link")
-    out = ["--out", "."] if download == "--out" else []
+    out = ["--out", "."] if download == "--out" else ["--out", ""]
     messages(project, "run", *out, "--stage", "table.csv", "--", "sh", "-c",
              "echo new | tee -a notes >>table.csv; ln -sfn notes link")
-    if not out:
+    if download == "get":
         messages(project, "get", "last")
     assert files(project.work) == dict.fromkeys(["notes", "table.csv", "link"], "earlier\nnew\n")
 
@@ -71,7 +71,7 @@ def test_a_file_in_another_target_and_an_earlier_renamed_one_both_survive(projec
     target.mkdir()
     (target / "table.csv").write_text("other\n")
     (target / "table.csv.gpl-1-local").write_text("oldest\n")
-    messages(project, "run", "--stage", "table.csv", *APPEND)
+    messages(project, "run", "--out", "", "--stage", "table.csv", *APPEND)
     messages(project, "get", "last", "--into", target)
     assert files(target) == {"table.csv": "earlier\nnew\n", "table.csv.gpl-1-local": "oldest\n",
                              "table.csv.gpl-1-local2": "other\n"}
@@ -81,13 +81,13 @@ def test_equal_content_and_force_leave_no_second_file(project):
     messages(project, "run", "--out", "table.csv", "--", "sh", "-c", "echo earlier >table.csv")
     assert files(project.work) == {"table.csv": "earlier\n"}
     (project.work / "table.csv").write_text("edited\n")
-    messages(project, "run", *APPEND)
+    messages(project, "run", "--out", "", *APPEND)
     messages(project, "get", "last", "--force")
     assert files(project.work) == {"table.csv": "new\n"}
 
 
 def test_edits_of_the_jobs_version_of_a_conflict_survive_another_download(project):
-    messages(project, "run", *APPEND)
+    messages(project, "run", "--out", "", *APPEND)
     (project.work / "table.csv").write_text("edited\n")
     assert [project("get", "last").returncode for _ in range(2)] == [1, 1]
     (project.work / "table.csv.gpl-1").write_text("merged\n")
@@ -122,7 +122,7 @@ def test_it_is_kept_above_the_submitted_directory_and_behind_a_link(project):
 
 @pytest.mark.parametrize("project", ["worker"], indirect=True)
 def test_python_warns_of_the_renamed_file(project):
-    messages(project, "run", *APPEND)
+    messages(project, "run", "--out", "", *APPEND)
     done = project.command(sys.executable, "-Bc", "import gpulayer; gpulayer.job(1).get()",
                            env={"PYTHONPATH": project("python", "--path").stdout.decode().strip()})
     assert done.returncode == 0 and b"renamed your table.csv" in done.stderr
