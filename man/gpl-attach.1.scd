@@ -11,9 +11,12 @@ gpl-attach - reconnect to a job and wait for it
 # DESCRIPTION
 
 *gpl attach* prints a job's output from the start and streams new output until the job
-ends. It then downloads the files selected by the job's *--out* options to the current
-directory, and exits with the job's exit code. Use it for a submitted job, or for one
-whose *gpl run* has exited. Several clients can attach to one job.
+ends. It then downloads the job's results, and exits with the job's exit code. Use it for a
+submitted job, or for one whose *gpl run* has exited. Several clients can attach to one job.
+
+In the directory from which you submitted the job, it downloads what *gpl run* would: every change,
+or those that *--out* names. Elsewhere, and for another user's job, it downloads only the files that
+*--out* names, and deletes nothing. See OUTPUT FILES in *gpl-run*(1).
 
 SIGINT (Ctrl-C), SIGTERM, SIGQUIT, SIGHUP and a closed output pipe end *gpl attach* but
 leave the job running. Its output files remain available to *gpl get*. SIGUSR1 and SIGUSR2

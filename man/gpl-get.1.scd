@@ -15,7 +15,11 @@ the job's directory. It is verified against the hashes recorded when its task en
 is on disk when the command returns. You can download files repeatedly. OUTPUT FILES in
 *gpl-run*(1) describes how long they are kept.
 
-Without a _PATTERN_, files that *--out* delivered are skipped, unless they are missing or
+A file that is already in the target with the same content is not transferred, and only gets the
+job's mode and time. The directories that the job created keep their times, and empty ones are
+created too. If the target's file system refuses modes or times, the files arrive without them.
+
+Without a _PATTERN_, files that *--out* named and delivered are skipped, unless they are missing or
 differ in the directory from which the job was submitted.
 
 If a file is damaged, or its machine is unreachable or was removed, the second copy is
@@ -122,6 +126,22 @@ only if a _PATTERN_ names it. OUTPUT FILES in *gpl-run*(1) has both rules.
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).
 
+# DELETIONS AND APPENDED TEXT
+
+In the directory from which you submitted an ended job, a download also deletes what the job
+deleted, as far as a _PATTERN_ or *--out* matches. A rename is a deletion and a new file. A local
+file is deleted only if it is unchanged since the submission, and the job's source has it or *gpl*
+downloaded it. Any other file stays, and a message names it.
+
+Deletions wait until all files have arrived. Nothing is deleted for a grid or a session, or with
+*--per-task* or *--force*. If the job ran on a machine with the role worker, they need a _PATTERN_.
+
+If a job appends to a withheld file _PATH_ of _SIZE_ bytes, its output file
+_PATH_*.gpl-append-*_SIZE_ has only the new bytes. Patterns match it as _PATH_. A download
+appends these bytes to the local _PATH_, unless it already has them. If _PATH_ has changed since the
+submission, or cannot be extended, it stays as it is. The text is then saved under its own name, and
+the download fails. Without a local _PATH_, it is saved under its own name too, which is no error.
+
 # PARENT DIRECTORIES
 
 A job can write above its submitted directory, as in _../results/model.pt_. Such a file is
@@ -133,7 +153,8 @@ downloaded in these cases:
 - It is inside the project, and does not exist yet, or is unchanged since *gpl get* wrote it.
   *--force* also replaces other files.
 
-For the last two, *gpl get* must run in the submitted directory, without another target. One
+*gpl run* and *gpl attach* download every change inside the project, unless the job has *--out*.
+For the last two cases, *gpl get* must run in the submitted directory, without another target. One
 line names the other files, and the command that downloads them. The exit status is then 1 if
 no file was downloaded, or if the project has another version of one.
 
@@ -147,7 +168,7 @@ such files are not adjusted.
 
 # GIT REPOSITORIES
 
-Every download, including that of *--out*, leaves out the following. Symbolic links are
+Every download, including that of *gpl run*, leaves out the following. Symbolic links are
 resolved first, and _.git_ counts in any letter case and at any depth.
 
 - Changes to an existing repository: a _.git_ directory, file or link, the directory to which
