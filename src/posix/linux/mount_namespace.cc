@@ -62,10 +62,31 @@ bool omit_from_dri(const std::vector<std::string>& hidden) {
   });
 }
 
+/// In a user namespace, root's files belong to nobody, and ssh refuses to include those.
+void adopt_ssh_settings() {
+  constexpr std::size_t max_file_bytes = std::size_t{1} << 20U;
+  const std::string directory = "/etc/ssh/ssh_config.d/";
+  const std::string policy = "/etc/crypto-policies/back-ends/openssh.config";  // of RHEL
+  std::vector<std::pair<std::string, std::string>> files;
+  for (const std::string& name : names_in(open_folder(directory).value_or({}).get()).value_or({}))
+    if (const auto text = read_file_at(AT_FDCWD, directory + name, max_file_bytes); text.ok())
+      files.emplace_back(name, text.value());
+  if (files.empty() || ::mount("gpl", directory.c_str(), "tmpfs", MS_NOSUID, "mode=755") != 0)
+    return;
+  files.emplace_back(".policy", read_file_at(AT_FDCWD, policy, max_file_bytes).value_or(""));
+  for (const auto& [name, text] : files)
+    (void)write_all(
+        Fd(::open((directory + name).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0644)).get(), text);
+  bind_mount(directory + ".policy", policy);
+}
+
 }  // namespace
 
 bool enter_mount_namespace() {
-  return unshare_mounts() && ::mount(nullptr, "/", nullptr, MS_REC | MS_SLAVE, nullptr) == 0;
+  if (!unshare_mounts() || ::mount(nullptr, "/", nullptr, MS_REC | MS_SLAVE, nullptr) != 0)
+    return false;
+  if (::geteuid() != 0) adopt_ssh_settings();
+  return true;
 }
 
 /// /proc has to know this process by the ID that its parent knows.

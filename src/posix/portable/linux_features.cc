@@ -6,6 +6,7 @@
 #include "gpl/posix/job_cgroup.h"
 #include "gpl/posix/job_mounts.h"
 #include "gpl/posix/mount_namespace.h"
+#include "gpl/posix/open_watch.h"
 #include "gpl/posix/privileges.h"
 #include "gpl/posix/process_info.h"
 #include "gpl/posix/process_usage.h"
@@ -70,6 +71,13 @@ Fd open_file_events() { return {}; }
 int watch_file_events(int, int) { return -1; }
 void unwatch_file_events(int, int) {}
 std::vector<FileEvent> take_file_events(int) { return {}; }
+
+bool block_opens(int, int) { return false; }
+void unblock_opens(int) {}
+WaitingOpen waiting_open(int) { return WaitingOpen::none; }
+std::vector<int> waiting_open_flags(const std::vector<pid_t>&) { return {}; }
+int watch_uses(int, int) { return -1; }
+std::vector<UseEvent> take_uses(int) { return {}; }
 
 Fd open_write_notices() { return {}; }
 void take_write_notices(int, const std::function<void(int)>&) {}
