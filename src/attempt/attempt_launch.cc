@@ -460,11 +460,15 @@ std::vector<PathTest> path_tests_of(const AttemptOrder& order, const AttemptSite
   if (*order.description.requirement.image) {
     static const std::string home = probe::current_user().home;
     tests.emplace_back(home, F_OK);
-    if (const JobSpec& spec = order.description.spec; layout_of(spec).contains_path)
-      tests.emplace_back(ancestor_of(spec.folder, project_levels(spec)), real_directory_test);
     for (const auto& [name, value] : order.description.spec.env)
       if (name == "HOME" || name == "TMPDIR") tests.emplace_back(value, F_OK);
   }
+  const JobLayout& layout = layout_of(order.description.spec);
+  if (!layout.identity->empty()) {
+    const std::string top(ancestor_of(order.description.spec.folder, layout.project_levels));
+    tests.insert(tests.end(), {test_of({top, *layout.identity}), {top, real_directory_test}});
+  }
+  std::ranges::transform(*layout.links, std::back_inserter(tests), test_of);
   if (auto project = batch_project_test(order.description.spec))
     tests.push_back(*std::move(project));
   std::erase_if(tests, [&](const PathTest& each) {

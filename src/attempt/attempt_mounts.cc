@@ -13,6 +13,7 @@
 #include "gpl/attempt/job_cache.h"
 #include "gpl/attempt/lent_work.h"
 #include "gpl/core/job_paths.h"
+#include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/probe/machine.h"
 
@@ -108,16 +109,56 @@ void AttemptMounts::return_work() {
     work_path_ = folder_.work_path();
 }
 
+std::string AttemptMounts::project_path() const {
+  const JobSpec& spec = order_.description.spec;
+  return std::string(ancestor_of(spec.folder, project_levels(spec)));
+}
+
+bool AttemptMounts::is_away() const {
+  const std::string& identity = *layout_of(order_.description.spec).identity;
+  return !identity.empty() && !site_.can_access(test_of({project_path(), identity}));
+}
+
+bool AttemptMounts::has_other_project() const {
+  return is_away() && site_.can_access({project_path(), real_directory_test});
+}
+
+bool AttemptMounts::needs_project_path() const {
+  const JobDescription& job = order_.description;
+  return *job.requirement.same_path || has_other_project() ||
+         (is_away() && layout_of(job.spec).contains_path && !*job.requirement.no_same_path);
+}
+
+FailedToStart AttemptMounts::mount_failure(int errno_value) const {
+  const JobDescription& job = order_.description;
+  const std::string place = printable(project_path()) + " on " + site_.offer.name;
+  const std::string cause = "cannot mount the job's copy at " + place + ": " +
+                            posix::errno_text(errno_value) + ". This needs user namespaces";
+  if (*job.requirement.same_path) return {0, 125, "--same-path: " + cause};
+  std::string message =
+      *job.requirement.no_same_path
+          ? "with --no-same-path, the job could read the other directory " + place + ". Rename it"
+      : has_other_project()
+          ? cause + ". The job could otherwise read the other directory at that path. Rename it"
+          : cause + ". The path is in " + printable(layout_of(job.spec).path_users) +
+                ". If the job does not use it, pass --no-same-path";
+  return {0, 125, std::move(message), false, true};
+}
+
 ProjectMount AttemptMounts::project_mount() const {
   using When = ProjectMount::When;
   const JobDescription& job = order_.description;
   const JobLayout& layout = layout_of(job.spec);
-  const bool is_required = *job.requirement.same_path;
-  if (!*job.spec.layout || (!is_required && !layout.contains_path && !job.checkpoint)) return {};
+  if (!*job.spec.layout) return {};
+  const bool is_refused = *job.requirement.no_same_path;
+  // The path of an earlier attempt counts for more, because its checkpoint may contain it.
+  const bool is_wanted = is_away() && (former_path_.empty() || former_path_ == project_path());
+  const bool is_required = *job.requirement.same_path || (is_wanted && needs_project_path());
+  if (!is_required && !job.checkpoint && (!is_wanted || is_refused)) return {};
   ProjectMount project;
   project.source = ancestor_of(job_directory_in(work_path_, job.spec), layout.project_levels);
-  const std::string_view submitted = ancestor_of(job.spec.folder, layout.project_levels);
-  if (is_required || (layout.contains_path && former_path_.empty())) {
+  const std::string submitted = project_path();
+  if (is_required || is_wanted) {
     project.target = submitted;
   } else if (std::error_code missing;
              !former_path_.empty() &&
@@ -133,8 +174,9 @@ ProjectMount AttemptMounts::project_mount() const {
         !site_.can_access({project.target, real_directory_test}))
       project.when = When::in_container;
   } else if (is_required) {
-    project.when = When::always;
-  } else if (!isolation_ && (view_ || ::geteuid() == 0 || former_path_ == submitted)) {
+    project.when = is_refused ? When::refused : When::always;
+  } else if (!isolation_ && !is_refused &&
+             (is_wanted || view_ || ::geteuid() == 0 || former_path_ == submitted)) {
     project.when = When::if_missing;
   }
   static const std::string home = probe::current_user().home;

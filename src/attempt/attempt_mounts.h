@@ -44,6 +44,9 @@ class AttemptMounts {
   const std::string& work_path() const { return work_path_; }
   /// Undoes that move, once the attempt has no processes.
   void return_work();
+  /// Whether the job must not run unless its copy is mounted at the project's path.
+  bool needs_project_path() const;
+  FailedToStart mount_failure(int errno_value) const;
   /// Requires `complete`.
   ProjectMount project_mount() const;
   /// A directory in which this process can read the job's input files.
@@ -59,6 +62,10 @@ class AttemptMounts {
   std::vector<std::string> take_gpu_warnings();
 
  private:
+  std::string project_path() const;
+  /// Whether this machine lacks the project's directory itself.
+  bool is_away() const;
+  bool has_other_project() const;
   bool has_nvidia_card() const;
   void report_visible_gpus(const char* reason);
   Status isolate(const std::string& lower);

@@ -14,7 +14,6 @@
 #include "attempt/attempt_mounts.h"
 #include "attempt/attempt_stop.h"
 #include "attempt/container_launch.h"
-#include "attempt/gpu_warnings.h"
 #include "attempt/guard.h"
 #include "attempt/in_place_directory.h"
 #include "attempt/isolation/errands.h"
@@ -36,6 +35,7 @@
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/signal_numbers.h"
+#include "gpl/probe/directory_identity.h"
 #include "gpl/wire/gang_message.h"
 
 namespace gpl::attempt {
@@ -60,7 +60,14 @@ posix::Watch AttemptSite::watch(int descriptor, posix::Ready ready,
   return watch.ok() ? std::move(watch).value() : posix::Watch();
 }
 
+PathTest test_of(const OutwardLink& link) {
+  return link.identity.empty() ? PathTest{link.target, F_OK}
+                               : PathTest{link.target + '\0' + link.identity, identity_test};
+}
+
 bool passes(const PathTest& test) {
+  if (const std::size_t end = test.first.find('\0'); test.second == identity_test)
+    return probe::check_directory(test.first.substr(0, end), test.first.substr(end + 1)) == 0;
   return test.second == real_directory_test ? first_missing_directory(test.first).empty()
                                             : ::access(test.first.c_str(), test.second) == 0;
 }
@@ -125,9 +132,10 @@ bool AttemptRun::mount(const std::string& lower) {
 void AttemptRun::begin(std::vector<wire::Secret> secrets) {
   if (phase_ != Phase::preparing) return;
   secrets_ = std::move(secrets);
-  // Only a guard follows such links, and a warm interpreter's is not involved in a call.
+  // Only a guard follows such links or mounts, and a warm interpreter's is not involved in a call.
   if (const JobSpec& spec = order_.description.spec;
-      spec.calls && has_outward_output_links(literal_outputs(spec), mounts_->visible_directory()))
+      spec.calls && (mounts_->needs_project_path() ||
+                     has_outward_output_links(literal_outputs(spec), mounts_->visible_directory())))
     runner_ = std::make_unique<GuardRunner>(site_.family);
   phase_ = Phase::placing;
 }
@@ -171,6 +179,17 @@ bool AttemptRun::has_killed_ranks() const {
 void AttemptRun::end_as(Outcome outcome, Duration grace) {
   if (!decided_) decided_ = std::move(outcome);
   end(grace);
+}
+
+void AttemptRun::abort(const Outcome& outcome) {
+  if (decided_) return;
+  if (ended()) outcome_ = outcome;
+  end_as(outcome, {});
+}
+
+bool AttemptRun::has_user_namespace() const {
+  return ::geteuid() != 0 &&
+         (project_.when == ProjectMount::When::always || mounts_->view_holder() != 0);
 }
 
 void AttemptRun::fail_if_successful() {
@@ -566,13 +585,6 @@ void AttemptRun::take_event(Moment now, const RunnerEvent& event) {
 
 void AttemptRun::note_project_path(bool is_mounted) {
   const JobDescription& job = order_.description;
-  const JobLayout& layout = layout_of(job.spec);
-  if (!layout.path_users.empty() &&
-      !(is_mounted && project_.target == ancestor_of(job.spec.folder, layout.project_levels))) {
-    std::vector<std::string> warning = {printable(layout.path_users)};
-    drop_repeated_warnings(order_.job, warning, site_.gpu_warnings);
-    std::ranges::move(warning, std::back_inserter(warnings_));
-  }
   if (std::error_code missing; is_mounted || (job.checkpoint && *job.spec.layout))
     if (const Status written = folder_.write_project_path(
             is_mounted ? project_.target
@@ -627,11 +639,7 @@ Outcome AttemptRun::start_failure(const SpawnFailed& failed) const {
     return directory_failure(
         order_.description, failure, site_.offer.name,
         mounts_->isolation() != nullptr ? mounts_->isolation()->account.name : "");
-  if (failure.exit_status == unmounted_project)
-    return FailedToStart{0, 125,
-                         "--same-path: cannot mount the job's copy at " + project_.target + " on " +
-                             site_.offer.name + ": " + posix::errno_text(failure.errno_value) +
-                             ". This needs Linux with user namespaces"};
+  if (failure.exit_status == unmounted_project) return mounts_->mount_failure(failure.errno_value);
   if (failure.exit_status != unusable_folder) return failure_of(command_.argv.front(), failure);
   const std::string hint =
       mounts_->isolation() != nullptr && failure.errno_value == EACCES

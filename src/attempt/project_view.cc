@@ -67,6 +67,7 @@ void move_command(posix::Command& command, const std::string& from, const std::s
 int ProjectView::enter(Launch& launch) {
   using When = ProjectMount::When;
   const ProjectMount& project = launch.project;
+  if (project.when == When::refused) return EPERM;
   if (project.when == When::in_container) {
     // The container shares the home directory, where its runtime would leave a mount point.
     const std::string home(posix::value_in(launch.command.environment, "HOME").value_or("/"));

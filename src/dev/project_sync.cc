@@ -10,6 +10,7 @@
 #include "dev/git_follower.h"
 #include "dev/sync_sender.h"
 #include "gpl/artifact/git_copy.h"
+#include "gpl/client/file_fates.h"
 #include "gpl/client/project_layout.h"
 #include "gpl/client/taken_files.h"
 #include "gpl/client/upload_check.h"
@@ -57,6 +58,7 @@ Result<artifact::Selection> select_project(const JobDescription& job, const Sync
   auto selection = client::select_files(spec, spec.folder, nullptr, client::Voice(true),
                                         std::move(never), needed_by_git);
   if (selection.ok()) client::add_session_packages(selection.value(), job);
+  if (selection.ok()) client::remove_withheld(selection.value(), job);
   // `gpl get` gives such a name to the session's side of a conflict.
   if (selection.ok())
     std::erase_if(selection.value().entries, [](const artifact::Entry& entry) {
@@ -186,7 +188,7 @@ Status record_submitted_files(SyncRecord record, const JobDescription& job, Inst
         entry.size_bytes <= max_hashed_bytes ? content_at(AT_FDCWD, path).value_or("?") : "?", "",
         ""};
     // File times lag behind the clock by up to one tick.
-    struct stat status {};
+    struct stat status{};
     const bool is_as_submitted =
         ::lstat(path.c_str(), &status) == 0 &&
         Instant{posix::ctime_ns(status) / 1'000'000} + milliseconds(10) < selected_at;

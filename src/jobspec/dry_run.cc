@@ -71,17 +71,22 @@ void add_size_rows(const SizeTree& tree, const std::string& indent, const std::s
                   all_bytes, table);
 }
 
+const char* fate_of(const artifact::Ignored& left) {
+  return left.kind == artifact::Ignored::Kind::hidden ? "absent" : "withheld";
+}
+
 std::string ignored_text(const std::vector<artifact::Ignored>& ignored) {
   constexpr std::size_t most_named = 4;
-  std::map<std::string, std::vector<std::string>> by_rule;
+  std::map<std::pair<std::string, std::string>, std::vector<std::string>> by_rule;
   for (const artifact::Ignored& each : ignored)
-    by_rule[each.rule].push_back(relative_path(each.path) + (each.is_folder ? "/" : ""));
-  client::TextTable table{{"EXCLUDED BY", "PATHS"}, {}};
+    by_rule[{fate_of(each), each.rule}].push_back(relative_path(each.path) +
+                                                  (each.is_folder ? "/" : ""));
+  client::TextTable table{{"NOT SENT", "EXCLUDED BY", "PATHS"}, {}};
   for (auto& [rule, paths] : by_rule) {
     const std::size_t more = paths.size() - std::min(paths.size(), most_named);
     paths.resize(paths.size() - more);
-    table.rows.push_back(
-        {{printable(rule), printable(joined(paths, ", ")) +
+    table.rows.push_back({{rule.first, printable(rule.second),
+                           printable(joined(paths, ", ")) +
                                (more > 0 ? ", and " + std::to_string(more) + " more" : "")}});
   }
   return ignored.empty() ? "" : "\n" + client::to_text(table, std::nullopt);
@@ -190,30 +195,31 @@ std::string travel_text(const JobDescription& job, artifact::Selection selection
     std::erase_if(selection.entries, [](const artifact::Entry& entry) {
       return entry.type == artifact::EntryType::directory;
     });
-    return to_text({{"schema", 1},
-                    {"files", list_of(selection.entries, views::file_json)},
-                    {"options", list_of(origins, origin_json)},
-                    {"skipped_defaults", skipped_json(skipped)},
-                    {"withheld",
-                     *job.spec.caller ? Json((*job.spec.caller)->withheld) : Json::array()},
-                    {"task_count", count_tasks(job.shape)},
-                    {"tasks", tasks.json},
-                    {"inputs", list_of(*job.spec.inputs,
-                                       [](const JobInput& input) {
-                                         return Json{{"job", input.job},
-                                                     {"path", relative_path(input.path)},
-                                                     {"name", relative_path(input.name)}};
-                                       })},
-                    {"left_out", list_of(selection.ignored,
-                                         [](const artifact::Ignored& each) {
-                                           return Json{{"path", relative_path(each.path)},
-                                                       {"rule", each.rule}};
-                                         })},
-                    {"python", own ? Json{{"root", own->environment.root},
-                                          {"travels", own->travels},
-                                          {"files", packages.files},
-                                          {"size_bytes", packages.bytes}}
-                                   : Json(nullptr)}});
+    return to_text(
+        {{"schema", 1},
+         {"files", list_of(selection.entries, views::file_json)},
+         {"options", list_of(origins, origin_json)},
+         {"skipped_defaults", skipped_json(skipped)},
+         {"withheld", *job.spec.caller ? Json((*job.spec.caller)->withheld) : Json::array()},
+         {"task_count", count_tasks(job.shape)},
+         {"tasks", tasks.json},
+         {"inputs", list_of(*job.spec.inputs,
+                            [](const JobInput& input) {
+                              return Json{{"job", input.job},
+                                          {"path", relative_path(input.path)},
+                                          {"name", relative_path(input.name)}};
+                            })},
+         {"left_out", list_of(selection.ignored,
+                              [](const artifact::Ignored& each) {
+                                return Json{{"path", relative_path(each.path)},
+                                            {"rule", each.rule},
+                                            {"fate", fate_of(each)}};
+                              })},
+         {"python", own ? Json{{"root", own->environment.root},
+                               {"travels", own->travels},
+                               {"files", packages.files},
+                               {"size_bytes", packages.bytes}}
+                        : Json(nullptr)}});
   }
   client::TextTable table{{"SIZE", "FILES", "STAGED"}, {}};
   for (const auto& [level, tree] : sizes_of(selection.entries))

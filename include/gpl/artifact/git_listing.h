@@ -27,6 +27,7 @@ class GitListing {
   Status wait();
   /// Whether there is exactly this path.
   bool has(std::string_view path) const;
+  bool is_tracked(std::string_view path) const;
   /// What a folder is there for: it is a submodule, or something in it is listed. A tracked file
   /// may be a folder by now.
   bool has_submodule(std::string_view path) const;
@@ -36,6 +37,8 @@ class GitListing {
   /// Sorted.
   const std::vector<std::string_view>& paths() const { return paths_; }
   void remove_if(const std::function<bool(std::string_view)>& is_removed);
+  /// From now on, it is as if only tracked files had been listed.
+  void remove_untracked();
   /// Returns the listed files that git may decrypt, because they have a filter.
   Result<std::vector<std::string>> filtered() const;
 
@@ -49,6 +52,7 @@ class GitListing {
   std::string text_;
   std::vector<std::string_view> paths_;  ///< in order; of `text_`
   std::vector<std::string_view> submodules_;
+  std::vector<std::string_view> untracked_;
 };
 
 /// Nothing that a repository says can make this git take locks, use the network, or run programs

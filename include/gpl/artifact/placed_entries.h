@@ -16,7 +16,7 @@ inline constexpr std::uint32_t placed_directory_mode = 0700;
 
 /// Whether the stored path only holds a tree together, and is not one of the job's files.
 inline bool is_scaffolding(std::string_view path) {
-  return split_level(path).rest.empty() || path == former_path_link;
+  return split_level(path).rest.empty() || is_tree_note(path);
 }
 
 /// Also sorts the list.
@@ -40,7 +40,7 @@ template <class Item>
 void place_entries(std::vector<Item>& entries, const std::string& directory) {
   if (directory.empty()) return;
   for (Item& entry : entries) {
-    if (entry.path == former_path_link) continue;
+    if (is_tree_note(entry.path)) continue;
     std::string placed = placed_path(directory, entry.path).value_or("");
     if (is_above(entry.path) &&
         (is_scaffolding(entry.path) || stored_path_at(directory, placed) != entry.path))

@@ -33,11 +33,14 @@ class ProjectFiles {
                const std::vector<std::string>& never);
 
   const std::string& top() const { return top_; }
-  /// The tracked files, or without git those that no rule ignores. Code::too_large above the
-  /// budget.
+  /// The files that no rule ignores, or only the tracked ones if that meets the budget. Otherwise
+  /// Code::too_large.
   Result<Selection> select_all();
   /// Only these tracked files, relative to the top, and those that git itself reads. Call it last.
   Result<Selection> select_only(const std::vector<std::string>& paths);
+  /// Every name in the directories above, for a job that does not get their files. Paths are
+  /// stored.
+  std::vector<Ignored> list_rest() const;
 
  private:
   std::string top_;

@@ -4,6 +4,7 @@
 #include <functional>
 #include <limits>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -15,7 +16,7 @@ namespace gpl::artifact {
 class GitListing;
 
 struct SelectionOptions {
-  /// Paths (--stage) that are taken with everything below them, whatever the rules say; relative to
+  /// Paths (--data) that are taken with everything below them, whatever the rules say; relative to
   /// the root, or absolute and in it; "." is all of it. A `.git` is left out there too, unless the
   /// path names it or lies inside it. A symbolic link is kept, and what it leads to is taken too;
   /// one that leads out of the root is replaced by a copy of what it leads to (Entry::source).
@@ -27,6 +28,7 @@ struct SelectionOptions {
   /// Of the root, from GitListing::begin: git then works before `select` is called, too. If it has
   /// only tracked files, the rules select no others.
   std::shared_ptr<GitListing> listing;
+  bool takes_nothing = false;  ///< but lists it all as Selection::ignored
   /// Relative to the root: left out unless `always` names them.
   std::vector<std::string> never;
   /// The .gplignore files of this many parent directories apply too.
@@ -58,8 +60,16 @@ struct Ignored {
   std::string path;
   bool is_folder = false;
   std::string rule;  ///< ".gitignore line 3"
+  enum class Kind : std::uint8_t {
+    ignored,   ///< by git
+    hidden,    ///< by .gplignore or by gpl: the job does not see it
+    unlisted,  ///< git does not ignore it, so git in the job may list it
+  };
+  Kind kind = Kind::ignored;
+  /// What .gplignore says of a path below it: true for `!`, and false for an exclusion.
+  std::function<std::optional<bool>(const std::string& below, bool is_folder)> verdict = {};
 
-  static constexpr const char* untracked = "the rule that only tracked files come from above";
+  static constexpr const char* over_budget = "the limit for the project's other files";
   static constexpr const char* decrypted = "gpl, because git may decrypt it";
 };
 
@@ -72,6 +82,8 @@ struct Selection {
   std::vector<Ignored> ignored = {};  ///< by path
   /// The real paths of the Python packages above the root that are selected in their places.
   std::vector<std::string> packages = {};
+  /// The entries that git does not track, and that nobody has named.
+  std::vector<std::string> untracked = {};
 };
 
 /// What `gpl run` takes along of the directory `root`; opens folders and ignore files, and no other

@@ -32,6 +32,7 @@ class AttemptStop;
 class ContainerLaunch;
 class JobCache;
 class MountView;
+struct PlaceholderEvents;
 class SaveEvents;
 class WriteSignals;
 
@@ -42,7 +43,10 @@ inline constexpr const char* travelled_mark = "/.travelled";
 using PathTest = std::pair<std::string, int>;
 /// In place of a mode: the path is a directory, and not only the mount point of another job.
 inline constexpr int real_directory_test = -1;
+/// Likewise: the path is followed by a NUL byte and the probe::DirectoryIdentity that it must have.
+inline constexpr int identity_test = -2;
 bool passes(const PathTest& test);
+PathTest test_of(const OutwardLink& link);
 
 /// What is looked up on this machine once for all tasks of a placing.
 struct Groundwork {
@@ -112,6 +116,8 @@ struct AttemptSite {
   std::vector<EnvironmentVariable> job_variables = {};  ///< see probe::worker_variables
   HidingState hiding = {};
   std::shared_ptr<SaveEvents> save_events = {};  ///< once a job with a checkpoint has started
+  std::shared_ptr<PlaceholderEvents> placeholder_events = {};  ///< once one needs a watch
+  std::uint64_t placeholder_signals = 0;                       ///< that the keeper has got
   /// The latest warnings about GPUs that a task of an array has printed.
   std::set<std::pair<JobId, std::string>> gpu_warnings = {};
   std::map<PathTest, bool> tested_paths = {};  ///< by a keeper, in the background
@@ -220,10 +226,13 @@ class AttemptRun {
   Duration grace_period() const;
   /// Once no process is left. Unset if they all could finish what they were writing.
   const std::optional<Interruption>& interruption() const;
+  /// Kills it. This is its outcome, unless gpl has decided on another.
+  void abort(const Outcome& outcome);
   /// Replaces an exit code of 0 with 125.
   void fail_if_successful();
   /// Returns AllGone::kill_notice, once. The job's user should see it.
   std::string take_kill_notice() { return std::exchange(kill_notice_, {}); }
+  bool has_user_namespace() const;
   const ResourceLimits& limits() const { return limits_; }
   /// Returns the messages about exceeded limits since the last call, for the job's user.
   std::vector<std::string> take_limit_notices() { return std::exchange(limit_notices_, {}); }

@@ -34,6 +34,7 @@ struct ProjectMount {
     never,
     if_missing,  ///< if nothing is at `target`, and the system allows it
     always,
+    refused,       ///< the job needs the mount, but has --no-same-path
     in_container,  ///< the runtime mounts it
   };
   When when = When::never;

@@ -95,6 +95,7 @@ class Submission {
   Status add_input(Session& session, const ChosenJob& chosen, const DataWish& wish, bool is_whole,
                    const Voice& voice);
   Status download_data(Session& session, const wire::JobSummary& producer, const DataWish& wish);
+  Status withhold_files();
   Status attach_long_command();
   Status make_temp_folder();
   Status take_python();

@@ -6,6 +6,7 @@
 
 #include <cerrno>
 
+#include "gpl/artifact/withheld_list.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/job_files.h"
 
@@ -29,6 +30,7 @@ Result<Folder> Folder::read(int at, const std::string& name) {
       posix::open_job_path(at, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC | O_NONBLOCK);
   if (!folder.fd.valid() || ::fstat(folder.fd.get(), &folder.status) != 0)
     return folder_failure(errno);
+  announce_listing(folder.fd.get(), folder.status);
   Result<std::vector<posix::FolderName>> names = posix::list_folder(folder.fd.get());
   if (!names.ok()) return std::move(names).error();
   folder.names = std::move(names).value();

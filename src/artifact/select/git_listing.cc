@@ -70,7 +70,7 @@ Result<std::string> answer_of(posix::ToolRun& git) {
 }
 
 bool is_work_tree(int folder, const std::string& path) {
-  struct stat status {};
+  struct stat status{};
   return ::fstatat(folder, (path + ".git").c_str(), &status, 0) == 0 &&
          (S_ISREG(status.st_mode) ||
           ::fstatat(folder, (path + ".git/HEAD").c_str(), &status, AT_SYMLINK_NOFOLLOW) == 0);
@@ -133,6 +133,7 @@ Status GitListing::read() {
     const std::string_view line = rest.substr(0, end);
     const bool untracked = line.starts_with('?');
     paths_.push_back(line.substr(untracked ? 2 : line.find('\t') + 1));
+    if (untracked) untracked_.push_back(paths_.back());
     if (!untracked && line.substr(2).starts_with("160000 ")) submodules_.push_back(paths_.back());
     rest.remove_prefix(std::min(end + 1, rest.size()));
   }
@@ -144,12 +145,22 @@ Status GitListing::read() {
   } else {
     std::sort(paths_.begin(), paths_.end());
   }
-  std::sort(submodules_.begin(), submodules_.end());
+  std::ranges::sort(submodules_);
+  std::ranges::sort(untracked_);
   return success();
 }
 
 bool GitListing::has(std::string_view path) const {
   return std::binary_search(paths_.begin(), paths_.end(), path);
+}
+
+bool GitListing::is_tracked(std::string_view path) const {
+  return has(path) && !std::ranges::binary_search(untracked_, path);
+}
+
+void GitListing::remove_untracked() {
+  remove_if([this](std::string_view path) { return std::ranges::binary_search(untracked_, path); });
+  is_tracked_only_ = true;
 }
 
 bool GitListing::has_submodule(std::string_view path) const {

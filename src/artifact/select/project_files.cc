@@ -48,6 +48,7 @@ void merge_selection(Selection& selection, const std::string& directory, Selecti
               added.end());
   selection.entries = std::move(added);
   std::ranges::move(other.packages, std::back_inserter(selection.packages));
+  std::ranges::transform(other.untracked, std::back_inserter(selection.untracked), stored);
   for (Note& note : other.notes) {
     if (!note.path.starts_with('/')) note.path = stored(note.path);
     if (is_above(note.path)) selection.notes.push_back(std::move(note));
@@ -72,6 +73,9 @@ void complete_selection(Selection& selection, const std::string& directory, Sele
   std::erase_if(other.entries, is_settled);
   std::erase_if(other.ignored, is_settled);
   other.notes.clear();
+  std::erase_if(other.untracked, [&](const std::string& path) {
+    return !std::ranges::binary_search(other.entries, path, {}, &Entry::path);
+  });
   merge_selection(selection, directory, std::move(other), root);
 }
 
@@ -95,8 +99,7 @@ ProjectFiles::ProjectFiles(const std::string& directory, std::size_t levels,
   options_.never = {subdirectory_};
   for (const std::string& path : never)
     options_.never.push_back(placed_path(subdirectory_, path).value_or(""));
-  if (is_work_tree(AT_FDCWD, top_ + "/"))
-    options_.listing = std::make_shared<GitListing>(top_, true);
+  if (is_work_tree(AT_FDCWD, top_ + "/")) options_.listing = std::make_shared<GitListing>(top_);
 }
 
 Result<Selection> ProjectFiles::select_all() {
@@ -107,6 +110,7 @@ Result<Selection> ProjectFiles::select_all() {
     git->remove_if([&, is_first = true](std::string_view path) mutable {
       return path.starts_with(inside) && !std::exchange(is_first, false);
     });
+    if (git->paths().size() > max_project_files + 1) git->remove_untracked();
     // Only a .gplignore could bring more files back within the budget.
     const auto has_rules = [](std::string_view path) { return path.ends_with(".gplignore"); };
     if (git->paths().size() > max_project_files + 1 &&
@@ -114,7 +118,25 @@ Result<Selection> ProjectFiles::select_all() {
         ::access((top_ + "/.gplignore").c_str(), F_OK) != 0)
       return Error{Code::too_large, "the project has too many files"};
   }
-  return select(top_, options_);
+  Result<Selection> files = select(top_, options_);
+  if (files.ok() || !options_.listing || options_.listing->is_tracked_only()) return files;
+  options_.listing->remove_untracked();
+  return select_all();
+}
+
+std::vector<Ignored> ProjectFiles::list_rest() const {
+  std::vector<Ignored> rest;
+  const std::string directory = top_ + "/" + subdirectory_;
+  for (std::size_t level = depth_of(subdirectory_); level > 0; --level) {
+    SelectionOptions options;
+    options.takes_nothing = true;
+    options.project_levels = depth_of(subdirectory_) - level;
+    const std::string parent(ancestor_of(directory, level));
+    options.never = {std::string(ancestor_of(directory, level - 1).substr(parent.size() + 1))};
+    for (Ignored& each : select(parent, options).value_or({}).ignored)
+      rest.emplace_back(std::move(each)).path.insert(0, stored_path(level, "") + "/");
+  }
+  return rest;
 }
 
 Result<Selection> ProjectFiles::select_only(const std::vector<std::string>& paths) {
@@ -126,6 +148,7 @@ Result<Selection> ProjectFiles::select_only(const std::vector<std::string>& path
   for (std::size_t level = depth_of(subdirectory_); level > 0; --level)
     for (const char* name : {".gitignore", ".gitattributes"})
       wanted.insert(placed_path(subdirectory_, stored_path(level, name)).value_or(""));
+  git->remove_untracked();
   git->remove_if([&](std::string_view path) { return !wanted.contains(path); });
   if (git->paths().empty()) return Selection();
   Result<Selection> files = select(top_, options_);

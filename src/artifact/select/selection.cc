@@ -93,7 +93,7 @@ std::vector<FolderSize> largest_folders(const std::vector<Entry>& entries, std::
 
 Result<std::string> real_root(const std::string& root) {
   std::array<char, PATH_MAX> buffer{};
-  struct stat status {};
+  struct stat status{};
   if (realpath(root.c_str(), buffer.data()) == nullptr || stat(buffer.data(), &status) != 0)
     return Error{Code::not_found, "directory " + root + " does not exist"};
   if (!S_ISDIR(status.st_mode)) return Error{Code::invalid, root + " is not a directory"};
@@ -133,7 +133,7 @@ Status within_limits(const std::string& root, const std::vector<Entry>& entries,
   if (!largest.empty()) message += " Largest entries:";
   for (const FolderSize& folder : largest)
     message += "\n  " + in_quotes(folder.path) + "  " + amount(folder.bytes, folder.files);
-  message += "\nExclude files in .gplignore, or pass '--stage .' to stage everything";
+  message += "\nExclude files in .gplignore, or pass '--data .' to send everything";
   return Error{Code::too_large, std::move(message)};
 }
 
@@ -230,17 +230,17 @@ void note_links(const std::string& root, Walk& walk) {
     if (entry.type != EntryType::symlink) continue;
     const LinkFate fate = link_fate(walk.entries, entry);
     if (fate == LinkFate::taken) continue;
-    struct stat status {};
+    struct stat status{};
     const std::string place = entry.source.empty() ? root + "/" + entry.path : entry.source;
     std::string reason = "is a symbolic link to " + entry.link_target;
     if (stat(place.c_str(), &status) != 0) {
       reason += ", which does not exist";
     } else if (fate == LinkFate::outside) {
       reason +=
-          ", outside the staged directory. Only the link is staged. Pass it to --stage to include "
+          ", outside the staged directory. Only the link is staged. Pass it to --data to include "
           "its target";
     } else {
-      reason += ", which is not staged. Use --stage to include it";
+      reason += ", which is not staged. Use --data to include it";
     }
     walk.note(Note::Kind::link, entry.path, std::move(reason));
   }
@@ -266,7 +266,7 @@ Result<std::vector<AlwaysTarget>> resolve_always(const std::string& root, const 
   bool ends_in_link = false;
   std::string at = path.starts_with('/') || root == "/" ? "" : root;
   std::string rest = path;
-  struct stat status {};
+  struct stat status{};
   for (int hops = 0; rest.find_first_not_of('/') != std::string::npos;) {
     rest.erase(0, rest.find_first_not_of('/'));
     const std::string name = rest.substr(0, rest.find('/'));
@@ -377,7 +377,11 @@ Result<Selection> select(const std::string& root, const SelectionOptions& option
   Walk walk(real.value(), always, most);
   if (!options.only_always && !whole_root) {
     if (auto walked = walk.take_by_rules(options); !walked) return walked.error();
-    if (auto fits = within_limits(real.value(), walk.entries, walk.stopped(), options); !fits)
+    SelectionOptions limits = options;
+    limits.is_exempt = [&](const Entry& entry) {
+      return walk.included.contains(entry.path) || (options.is_exempt && options.is_exempt(entry));
+    };
+    if (auto fits = within_limits(real.value(), walk.entries, walk.stopped(), limits); !fits)
       return fits.error();
   }
   for (const AlwaysTarget& target : targets)
@@ -388,6 +392,7 @@ Result<Selection> select(const std::string& root, const SelectionOptions& option
   order(walk.notes);
   Selection selection{std::move(walk.entries), std::move(walk.notes)};
   selection.ignored = std::move(walk.left_out);
+  selection.untracked = std::move(walk.untracked);
   std::sort(selection.ignored.begin(), selection.ignored.end(),
             [](const Ignored& a, const Ignored& b) { return a.path < b.path; });
   std::erase_if(selection.ignored, [&](const Ignored& each) {

@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "gpl/artifact/delivery.h"
+#include "gpl/artifact/withheld_list.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/core/user_text.h"
@@ -38,7 +39,7 @@ std::string below(const std::string& folder, const std::string& name) {
 
 /// DT_* of a name; DT_UNKNOWN when it is gone.
 unsigned char type_of(int folder, const std::string& name) {
-  struct stat status {};
+  struct stat status{};
   if (::fstatat(folder, name.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0) return DT_UNKNOWN;
   return static_cast<unsigned char>(IFTODT(status.st_mode));
 }
@@ -68,9 +69,10 @@ Status Walk::take_by_rules(const SelectionOptions& options) {
   const std::optional<std::string> top = work_tree_above(root_);
   Rules rules;
   is_implied_ = options.is_implied;
+  takes_nothing_ = options.takes_nothing;
   const std::size_t git_levels = top ? depth_of(root_) - depth_of(ancestor_of(*top, 1)) : 0;
   if (enter_parents(git_levels, options.project_levels, rules) && is_implied_) return success();
-  if (!top) return visit(folder.value(), std::move(rules));
+  if (!top || takes_nothing_) return visit(folder.value(), std::move(rules));
   const auto listing = options.listing ? options.listing : std::make_shared<GitListing>(root_);
   is_tracked_only_ = listing->is_tracked_only();
   return visit_tree(folder.value(), std::move(rules), *listing);
@@ -79,7 +81,7 @@ Status Walk::take_by_rules(const SelectionOptions& options) {
 Status Walk::take(const AlwaysTarget& target) {
   for (std::size_t slash = target.path.find('/'); slash != std::string::npos && !target.has_parents;
        slash = target.path.find('/', slash + 1)) {
-    struct stat status {};
+    struct stat status{};
     const std::string parent = target.path.substr(0, slash);
     const std::string place = below(root_, parent);
     if (::lstat(place.c_str(), &status) == 0 && S_ISDIR(status.st_mode))
@@ -148,7 +150,7 @@ IgnoreList Walk::read_ignore_file(int folder, const char* name, const std::strin
   // O_NONBLOCK: the open of a FIFO without a writer would wait for ever.
   const posix::Fd file(
       ::openat(folder, name, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY | O_NOFOLLOW));
-  struct stat status {};
+  struct stat status{};
   if (!file.valid() && errno == ELOOP) return without("is a symbolic link");
   if (!file.valid() && (errno == ENOENT || errno == ENOTDIR || errno == ENXIO)) return {};
   if (!file.valid() || ::fstat(file.get(), &status) != 0)
@@ -182,10 +184,6 @@ Status Walk::visit_tree(const Folder& folder, Rules rules, GitListing& git) {
     if (Status known = leave_out_decrypted(git, rules.git_begin); !known.ok()) return known;
   rules.git = listed.ok() ? &git : nullptr;
   rules.ignored = rules.ignored && listed.ok();
-  if (rules.ignored)
-    note(Note::Kind::rules, path,
-         "is ignored by git, so only tracked files are staged. Pass '--stage .' to stage "
-         "everything");
   // That there is no git is told once, and not of each submodule.
   if (!listed.ok() && listed.error().code != Code::not_found &&
       !(listed.error().code == Code::unsupported && std::exchange(no_git_told_, true)))
@@ -238,13 +236,14 @@ Status Walk::child(const Folder& parent, const posix::FolderName& name, const Ru
     if (elsewhere_.contains(path)) return success();
     const auto own = rules.gplignores.verdict(path_, is_folder);
     if (own == IgnoreVerdict::exclude) {
-      left_out.push_back(
-          {path, is_folder, rules.gplignores.origin(path_, is_folder, ".gplignore")});
+      leave_out(is_folder, rules.gplignores.origin(path_, is_folder, ".gplignore"),
+                Ignored::Kind::hidden, rules);
       return success();
     }
-    if ((is_tracked_only_ && !is_listed(path, is_folder, rules)) || decrypted_.contains(path)) {
-      left_out.push_back(
-          {path, is_folder, decrypted_.contains(path) ? Ignored::decrypted : Ignored::untracked});
+    if (takes_nothing_ || decrypted_.contains(path) ||
+        (is_tracked_only_ && !is_listed(path, is_folder, rules))) {
+      leave_out(is_folder, decrypted_.contains(path) ? Ignored::decrypted : Ignored::over_budget,
+                Ignored::Kind::unlisted, rules);
       return success();
     }
     brought_back = brought_back || own == IgnoreVerdict::include;
@@ -256,10 +255,15 @@ Status Walk::child(const Folder& parent, const posix::FolderName& name, const Ru
     const bool has_to_be_listed = ignored || (rules.git != nullptr && is_listable && !brought_back);
     if (has_to_be_listed && !is_listed(path, is_folder, rules)) {
       const std::string rule = rules.gitignores.origin(path_, is_folder, ".gitignore");
-      left_out.push_back(
-          {path, is_folder, ignored && !rule.empty() ? rule : "git (see 'git check-ignore -v')"});
+      leave_out(is_folder, ignored && !rule.empty() ? rule : "git (see 'git check-ignore -v')",
+                Ignored::Kind::ignored, rules);
       return success();
     }
+    if (brought_back) included.insert(path);
+    // A pattern that would match other names too does not name the file.
+    const bool is_named = own && rules.gplignores.verdict(path_ + '\x01', is_folder) != own;
+    if (!is_named && (rules.git == nullptr || !rules.git->is_tracked(path.substr(rules.git_begin))))
+      untracked.push_back(path);
   }
   const std::string source = rules.source.empty() ? "" : below(rules.source, name.name);
   if (!is_folder) {
@@ -271,6 +275,16 @@ Status Walk::child(const Folder& parent, const posix::FolderName& name, const Ru
   inner.brought_back = brought_back;
   inner.source = source;
   return child_folder(at, name.name, inner);
+}
+
+void Walk::leave_out(bool is_folder, std::string rule, Ignored::Kind kind, const Rules& rules) {
+  left_out.push_back({relative(), is_folder, std::move(rule), kind});
+  left_out.back().verdict = [stack = rules.gplignores, top = path_](const std::string& inner,
+                                                                    bool is_inner_folder) {
+    return stack.verdict(top + inner, is_inner_folder).transform([](IgnoreVerdict verdict) {
+      return verdict == IgnoreVerdict::include;
+    });
+  };
 }
 
 /// The folder where the walk stands, by its name in the folder `at`.
@@ -345,7 +359,7 @@ void Walk::drop_ignored(const GitListing& git, std::size_t git_begin, std::size_
 
 /// What is not a folder: an entry, or a note when it cannot be taken along.
 void Walk::add(int folder, const std::string& name, std::string path, std::string source) {
-  struct stat status {};
+  struct stat status{};
   if (::fstatat(folder, name.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0) {
     if (errno != ENOENT)
       note(Note::Kind::left_out, std::move(path),
@@ -354,6 +368,9 @@ void Walk::add(int folder, const std::string& name, std::string path, std::strin
   }
   if (const char* kind = special_kind(status.st_mode))
     return note(Note::Kind::left_out, std::move(path), kind);
+  if (is_placeholder(status))
+    return left_out.push_back(
+        {std::move(path), false, "the job that runs gpl", Ignored::Kind::unlisted});
   Entry entry = entry_of(std::move(path), status);
   entry.source = std::move(source);
   if (entry.type == EntryType::directory) return;  // it has become one

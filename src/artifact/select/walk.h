@@ -18,14 +18,14 @@
 
 namespace gpl::artifact {
 
-/// One thing that --stage names.
+/// One thing that --data names.
 struct AlwaysTarget {
   std::string path;    ///< relative to the root, without links on the way; "": the root itself
   std::string source;  ///< absolute, when the content lies outside of the root; else empty
   bool has_parents = false;  ///< they are taken already
 };
 
-/// Gathers what is taken along: what the ignore rules leave, and what --stage names. One fstatat a
+/// Gathers what is taken along: what the ignore rules leave, and what --data names. One fstatat a
 /// file; nothing is opened but folders and ignore files.
 class Walk {
  public:
@@ -47,6 +47,8 @@ class Walk {
   std::vector<Entry> entries;
   std::vector<Note> notes;
   std::vector<Ignored> left_out;
+  std::vector<std::string> untracked;
+  std::set<std::string> included;  ///< by a `!` in .gplignore
 
  private:
   /// What holds in the folder where the walk stands.
@@ -72,6 +74,7 @@ class Walk {
   static bool is_listed(const std::string& path, bool is_folder, const Rules& rules);
   void drop_ignored(const GitListing& git, std::size_t git_begin, std::size_t first_empty);
   void add(int folder, const std::string& name, std::string path, std::string source);
+  void leave_out(bool is_folder, std::string rule, Ignored::Kind kind, const Rules& rules);
   void add_folder(const struct stat& status, std::string path, std::string source);
   bool readable(int folder, const std::string& name, const struct stat& status) const;
   Status unopened(const Error& error, const std::string& path);
@@ -89,6 +92,7 @@ class Walk {
   std::set<std::string> decrypted_;
   bool is_implied_ = false;
   bool is_tracked_only_ = false;
+  bool takes_nothing_ = false;
   bool no_git_told_ = false;
   bool stopped_ = false;
 };

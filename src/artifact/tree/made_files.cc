@@ -14,6 +14,7 @@
 #include "gpl/artifact/git_copy.h"
 #include "gpl/artifact/manifest.h"
 #include "gpl/artifact/placed_entries.h"
+#include "gpl/artifact/withheld_list.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
@@ -52,7 +53,7 @@ class Search {
           level > 0 ? read_opening_up(top.value().fd.get(), next) : Error{Code::not_found, ""};
       if (!below.ok() && below.error().code != Code::not_found) return below.error();
       std::erase_if(top.value().names, [&](const posix::FolderName& child) {
-        return level > 0 && (child.name == former_path_link || (below.ok() && child.name == next));
+        return level > 0 && (is_tree_note(child.name) || (below.ok() && child.name == next));
       });
       if (Status searched = search_level(top.value(), level); !searched.ok()) return searched;
       if (level > 0 &&
@@ -182,6 +183,9 @@ class Search {
     const bool is_whiteout = mark_.upper != nullptr && S_ISCHR(status.st_mode);
     if (is_whiteout) hidden_.insert(path);
     const Entry* staged = is_whiteout ? nullptr : note_present(path);
+    const bool is_withheld = is_placeholder(status);
+    if (is_withheld && staged != nullptr) ++as_staged_;  // It stands for the target of a link.
+    if (is_withheld && !S_ISDIR(status.st_mode)) return success();
     if (S_ISDIR(status.st_mode)) {
       if (name == "__pycache__") {
         unsearched_.insert(path);
@@ -193,7 +197,7 @@ class Search {
         too_long_.push_back(entry_of(path, status));
         return success();
       }
-      if (mark_.staged != nullptr) look_for_folder(path, status);
+      if (mark_.staged != nullptr && !is_withheld) look_for_folder(path, status);
       if (!fits || depth < max_open_levels) return look_into(folder, name, path + "/", depth + 1);
       deferred_.push_back(path);
       return success();

@@ -197,8 +197,11 @@ void Admission::ask_for_files(const KeptAttempt& run) {
       run.order().fence, run.order().job,
       deps_.site.loop.now() >= overlays_from_ &&
           *run.order().description.requirement.guard_id == 0 &&
-          // SaveWatch could not reach the overlay of another account.
-          !(run.mounts().isolation() != nullptr && run.order().description.checkpoint) &&
+          !*run.order().description.requirement.no_same_path &&
+          // SaveWatch and Placeholders could not reach the overlay of another account.
+          !(run.mounts().isolation() != nullptr &&
+            (run.order().description.checkpoint ||
+             *layout_of(run.order().description.spec).withholds)) &&
           !probe::needs_host_mounts(run.order().description.requirement, deps_.site.offer.host)});
 }
 

@@ -11,6 +11,8 @@
 
 namespace gpl::attempt {
 
+class Placeholders;
+
 /// Whether anything in a folder is changed: every file and folder in it is watched (inotify), since
 /// to look at all of them again takes longer than most commands. It may be moved as a whole.
 class CopyWatch {
@@ -24,6 +26,8 @@ class CopyWatch {
 
   /// Requires that all is watched.
   bool is_untouched() const;
+
+  std::shared_ptr<Placeholders> placeholders;  ///< in the folder; they move with it
 
  private:
   CopyWatch(posix::ChangeWatch events, posix::Fd root)

@@ -51,7 +51,7 @@ void write_instance(int lock, const std::string& instance) {
 
 void take_signals_over() {
   for (const int number : {SIGINT, SIGHUP, SIGPIPE, SIGQUIT}) ::signal(number, SIG_IGN);
-  for (const int number : {SIGCHLD, SIGTERM}) ::signal(number, SIG_DFL);
+  for (const int number : {SIGCHLD, SIGTERM, placeholder_signal}) ::signal(number, SIG_DFL);
   sigset_t none;
   sigemptyset(&none);
   ::sigprocmask(SIG_SETMASK, &none, nullptr);
@@ -143,7 +143,8 @@ Keeper::~Keeper() = default;
 
 Status Keeper::run() {
   Result<posix::Signals> signals =
-      posix::Signals::create(loop_, {SIGCHLD, SIGTERM}, [this](int number) {
+      posix::Signals::create(loop_, {SIGCHLD, SIGTERM, placeholder_signal}, [this](int number) {
+        if (number == placeholder_signal) ++site_.placeholder_signals;
         // An ephemeral worker gets the same signal from its engine, and hands the attempts back.
         if (number == SIGTERM && !*site_.offer.ephemeral) give_up_all();
         stir();

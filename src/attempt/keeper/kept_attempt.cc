@@ -9,6 +9,7 @@
 
 #include "attempt/attempt_mounts.h"
 #include "attempt/container_launch.h"
+#include "attempt/gpu_warnings.h"
 #include "attempt/isolation/errands.h"
 #include "attempt/keeper/restarted_logs.h"
 #include "gpl/attempt/actor_socket.h"
@@ -48,6 +49,47 @@ void KeptAttempt::allow_record(std::function<bool()> has_room) {
   if (job.checkpoint || is_service(job) || *job.spec.is_session) return;
   has_room_for_record_ = std::move(has_room);
   output_.hold();
+}
+
+std::shared_ptr<Placeholders> KeptAttempt::use_placeholders(std::shared_ptr<Placeholders> left) {
+  const JobLayout& layout = layout_of(order().description.spec);
+  if (placeholders_ || !*layout.withholds) return placeholders_;
+  placeholders_ =
+      left ? std::move(left)
+           : std::make_shared<Placeholders>(site(), mounts().visible_work_path(), layout);
+  return placeholders_;
+}
+
+void KeptAttempt::report_reads(const std::vector<const Placeholders::Row*>& rows) {
+  const JobSpec& spec = order().description.spec;
+  for (const Placeholders::Row* row : rows) {
+    const bool is_file = row->kind == Placeholders::Row::Kind::file;
+    const std::string what = (is_file ? "read " : "listed ") + in_quotes(relative_path(row->path)) +
+                             ", which was not sent. " + format_remedies(*row);
+    if (*spec.is_session || spec.terminal) {
+      warn("a program has " + what);
+      if (running()) placeholders_->abandon(*row);
+    } else if (!std::exchange(has_read_withheld_, true)) {
+      tell_user("the job was stopped, because it " + what);
+      abort(Exited{125, remedy_path(*row)});
+    }
+  }
+}
+
+/// Names what differs from a run at home, once for all tasks.
+void KeptAttempt::explain_failure() {
+  const auto* exited = std::get_if<Exited>(&outcome());
+  if (exited == nullptr || exited->code == 0 || has_read_withheld_) return;
+  std::vector<std::string> hints;
+  if (const Placeholders::Row* row = placeholders_ ? placeholders_->incomplete() : nullptr)
+    hints.push_back("the job saw only some of the names in " + in_quotes(relative_path(row->path)) +
+                    ", which was not sent. " + format_remedies(*row));
+  if (has_user_namespace() && !*order().description.requirement.same_path)
+    hints.emplace_back(
+        "the job ran in a user namespace, in which sudo and 'rsync -a' fail. If that is the cause, "
+        "pass --no-same-path");
+  drop_repeated_warnings(order().job, hints, site().gpu_warnings);
+  for (const std::string& hint : hints) tell_user(hint);
 }
 
 const OutputRecord* KeptAttempt::final_record() const {
@@ -139,6 +181,11 @@ std::optional<Outcome> KeptAttempt::take_outcome() {
 }
 
 Result<posix::Fd> KeptAttempt::open_input() {
+  if (const Placeholders::Row* row = placeholders_ ? placeholders_->unwatched() : nullptr)
+    return Error{Code::unsupported, site().offer.name + " cannot tell whether the job reads " +
+                                        in_quotes(relative_path(row->path)) +
+                                        ", which was not sent. " + format_remedies(*row)};
+  if (placeholders_) placeholders_->begin();
   if (has_caller_socket(order().description.spec))
     return listen_on_actor_socket(folder().descriptor(), folder().path());
   if (*order().description.spec.is_session) {
@@ -218,6 +265,8 @@ void KeptAttempt::carry(Moment now) {
   // The reason for a kill comes last, after the output of the job.
   if (!limits().is_enforced)
     for (const std::string& notice : take_limit_notices()) tell_user(notice);
+  if (placeholders_ && running() && pid() != 0)
+    report_reads(placeholders_->check(posix::parent_of(pid()).value_or(0)));
   carry_output(now);
   carry_input(now);
   carry_execs();
@@ -344,6 +393,11 @@ bool KeptAttempt::take_rest(Moment now) {
     if (site().wants_last_room) site().wants_last_room();
     const bool give_up = ending() || *give_up_at_ <= now;
     if (!output_.finish(now, give_up)) return false;
+  }
+  if (!std::exchange(has_explained_, true)) {
+    if (placeholders_) report_reads(placeholders_->finish());
+    explain_failure();
+    placeholders_.reset();  // Their descriptors must not be the last users of an overlay.
   }
   if (const std::string notice = take_kill_notice(); !notice.empty()) tell_user(notice);
   if (save_watch_) {

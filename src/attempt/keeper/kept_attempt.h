@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "attempt/attempt_exec.h"
+#include "attempt/keeper/placeholders.h"
 #include "attempt/keeper/readiness_probe.h"
 #include "attempt/keeper/save_watch.h"
 #include "attempt/write_order.h"
@@ -33,6 +34,9 @@ class KeptAttempt : public AttemptRun {
   void allow_record(std::function<bool()> has_room);
   /// Returns the output of an attempt that is over, or null if there is none or it stays in files.
   const OutputRecord* final_record() const;
+  /// Call this once its files are there. `left` are those of the copy's last attempt, if any.
+  /// Returns the ones that it uses, or null if nothing is withheld from it.
+  std::shared_ptr<Placeholders> use_placeholders(std::shared_ptr<Placeholders> left);
   /// Ends it as lost, but with its whole grace period, so that its last save can be used.
   void give_up(std::string why);
   bool put_input(const wire::to_keeper::Input& input);
@@ -75,6 +79,8 @@ class KeptAttempt : public AttemptRun {
   void carry_output(Moment now);
   void carry_input(Moment now);
   void carry_execs();
+  void report_reads(const std::vector<const Placeholders::Row*>& rows);
+  void explain_failure();
   void supervise_replica(const ServiceOptions& service);
   bool output_reports_sigkill();
   void record_unfinished_save();
@@ -103,6 +109,9 @@ class KeptAttempt : public AttemptRun {
   std::optional<Duration> execs_end_in_;
   std::optional<ReadinessProbe> probe_;
   std::unique_ptr<SaveWatch> save_watch_;
+  std::shared_ptr<Placeholders> placeholders_;
+  bool has_read_withheld_ = false;
+  bool has_explained_ = false;
   std::optional<wire::ReplicaHealth> health_;
   std::set<std::uint16_t> exposed_ports_;
   std::vector<wire::KeeperToPeer> news_;

@@ -43,8 +43,11 @@ void PrivateCopies::await(const Fence& fence, std::vector<wire::Secret> secrets)
 void PrivateCopies::staged(KeptAttempt& run, bool can_be_shared) {
   const auto waiting = awaiting_.find(run.order().fence);
   if (waiting == awaiting_.end() || waiting->second.watch) return;
+  // They must exist before the copy is watched.
+  std::shared_ptr<Placeholders> placeholders = run.use_placeholders(nullptr);
   if (can_be_shared) waiting->second.watch = CopyWatch::begin(run.folder().work_path());
-  if (!waiting->second.watch) begin(waiting, nullptr);
+  if (!waiting->second.watch) return begin(waiting, nullptr);
+  waiting->second.watch->placeholders = std::move(placeholders);
 }
 
 void PrivateCopies::ask_again() {
@@ -90,8 +93,10 @@ bool PrivateCopies::give_idle(Awaiting& awaiting, const KeptAttempt& run) {
 
 void PrivateCopies::begin(Waiting waiting, std::unique_ptr<CopyWatch> watch) {
   auto node = awaiting_.extract(waiting);
-  if (watch) watches_[node.key()] = std::move(watch);
-  attempts_.at(node.key())->begin(std::move(node.mapped().secrets));
+  KeptAttempt& run = *attempts_.at(node.key());
+  std::shared_ptr<Placeholders> used = run.use_placeholders(watch ? watch->placeholders : nullptr);
+  if (watch) (watches_[node.key()] = std::move(watch))->placeholders = std::move(used);
+  run.begin(std::move(node.mapped().secrets));
 }
 
 /// Whoever has asked has a copy of its own soon. Those that were placed with it come first.
@@ -112,6 +117,7 @@ bool PrivateCopies::pass_on(Moment now, const KeptAttempt& run) {
     return !waiting->second.watch;
   auto watch = watches_.extract(run.order().fence);
   if (watch.empty() || !watch.mapped()->is_untouched()) return false;
+  if (const auto& used = watch.mapped()->placeholders; used && !used->are_intact()) return false;
   const Waiting next = next_for(run);
   if (next == awaiting_.end())
     return keep(now, run.folder(), run.mounts().copy_key(), std::move(watch.mapped()));

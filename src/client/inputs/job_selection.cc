@@ -9,7 +9,6 @@
 #include "gpl/artifact/project_files.h"
 #include "gpl/client/delivered_files.h"
 #include "gpl/client/project_layout.h"
-#include "gpl/client/project_notes.h"
 #include "gpl/client/taken_files.h"
 #include "gpl/client/upload_check.h"
 #include "gpl/core/job_paths.h"
@@ -17,62 +16,14 @@
 namespace gpl::client {
 namespace {
 
-std::string format_project_notice(const Result<artifact::Selection>& files,
-                                  const std::string& top) {
-  if (files.ok())
-    return "the job also gets the other files of the project " + top +
-           ". --no-project-files turns that off";
-  return "the job gets only the current directory of the project " + top + ", because " +
-         (files.error().code != Code::too_large
-              ? files.error().message
-              : "the rest exceeds " + counted(artifact::max_project_files, "file") + " or " +
-                    format_memory_size(artifact::max_project_bytes)) +
-         ". Add what it needs with --stage ../PATH";
-}
-
-/// A directory that jobs got while it was empty still exists for them once it has their results.
-void keep_empty_directories(artifact::Selection& files, const std::string& top) {
-  const std::string before = read_note(top, "empty directories");
-  const std::vector<std::string_view> known = split(before, '\0');
-  std::string note = before;
-  std::erase_if(files.ignored, [&](const artifact::Ignored& each) {
-    const std::string path = top + "/" + each.path;
-    struct stat status = {};
-    if (!each.is_folder || each.rule != artifact::Ignored::untracked ||
-        ::stat(path.c_str(), &status) != 0)
-      return false;
-    std::error_code unreadable;
-    const bool is_empty = std::filesystem::is_empty(path, unreadable);
-    const bool is_known = std::ranges::count(known, each.path) > 0;
-    if (is_empty || is_known) files.entries.push_back(artifact::entry_of(each.path, status));
-    if (is_empty && !is_known) note.append(each.path) += '\0';
-    return is_empty;
-  });
-  if (note != before) write_note(top, "empty directories", note);
-}
-
 void add_project_files(artifact::Selection& selection, artifact::ProjectFiles& project,
                        const JobSpec& spec, const std::string& source,
-                       const std::function<std::vector<std::string>()>& needed_by_git,
-                       const Voice& voice) {
+                       const std::function<std::vector<std::string>()>& needed_by_git) {
   Result<artifact::Selection> files = Error{Code::denied, "--no-project-files"};
-  if (!*spec.omits_project_files) {
-    files = project.select_all();
-    const std::string notice = format_project_notice(files, project.top());
-    if (!voice.is_quiet() && (!files.ok() || files.value().files > 0) &&
-        read_note(project.top(), "other files") != notice) {
-      voice.say(notice);
-      write_note(project.top(), "other files", notice);
-    }
-  }
+  if (!*spec.omits_project_files) files = project.select_all();
+  if (!files.ok()) std::ranges::move(project.list_rest(), std::back_inserter(selection.ignored));
   if (!files.ok() && needed_by_git) files = project.select_only(needed_by_git());
   if (!files.ok()) return;
-  keep_empty_directories(files.value(), project.top());
-  // Links that lead nowhere at home make no difference.
-  std::erase_if(files.value().notes, [&](const artifact::Note& note) {
-    std::error_code missing;
-    return !std::filesystem::exists(std::filesystem::path(project.top()) / note.path, missing);
-  });
   artifact::merge_selection(selection, source, std::move(files).value(), project.top());
 }
 
@@ -113,7 +64,7 @@ std::string staged_path_of(const std::string& source, const std::string& path) {
 
 Result<artifact::Selection> select_files(
     const JobSpec& spec, const std::string& source, std::shared_ptr<artifact::GitListing> listing,
-    const Voice& voice, std::vector<std::string> never,
+    const Voice& /*voice*/, std::vector<std::string> never,
     const std::function<std::vector<std::string>()>& needed_by_git) {
   if (spec.staging == StagingMode::none) return artifact::Selection();
   artifact::SelectionOptions options;
@@ -140,25 +91,20 @@ Result<artifact::Selection> select_files(
   options.listing = std::move(listing);
   DeliveredFiles delivered;
   options.is_exempt = [&](const artifact::Entry& file) { return delivered.contains(file); };
-  options.only_always = is_home_or_root(source);
-  if (options.only_always && spec.stage.empty()) {
-    voice.say(
-        "the job runs in an empty directory, because gpl does not copy a home or root directory (" +
-        source + "). Add files with --stage PATH, or run from a project directory");
-  }
+  options.takes_nothing = is_home_or_root(source);
   Result<artifact::Selection> selected = artifact::select(source, options);
   if (!selected.ok()) return selected;
   artifact::Selection& selection = selected.value();
   // A tree stores the files of parent directories under these names.
   std::erase_if(selection.entries, [&](const artifact::Entry& entry) {
     const bool is_reserved =
-        is_above(entry.path) || split_level(entry.path).rest.starts_with(former_path_link);
+        is_above(entry.path) || is_tree_note(entry.path.substr(0, entry.path.find('/')));
     if (is_reserved && depth_of(entry.path) == 1)
       selection.notes.push_back(
           {artifact::Note::Kind::left_out, "./" + entry.path, "has a name that gpl reserves"});
     return is_reserved;
   });
-  if (project) add_project_files(selection, *project, spec, source, needed_by_git, voice);
+  if (project) add_project_files(selection, *project, spec, source, needed_by_git);
   for (auto& [level, named] : named_above) {
     const std::string root = std::string(ancestor_of(source, level)) + "/";
     named.only_always = true;

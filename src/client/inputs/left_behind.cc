@@ -1,204 +1,130 @@
 #include "gpl/client/left_behind.h"
 
-#include <algorithm>
-#include <filesystem>
+#include <fcntl.h>
+#include <unistd.h>
 
-#include "client/environments/python_files.h"
+#include <algorithm>
+#include <array>
+#include <csignal>
+#include <cstdio>
+#include <filesystem>
+#include <format>
+
 #include "gpl/client/caller_state.h"
 #include "gpl/client/job_choice.h"
 #include "gpl/client/job_log.h"
 #include "gpl/client/project_layout.h"
 #include "gpl/client/python_hints.h"
-#include "gpl/client/taken_files.h"
-#include "gpl/client/upload_check.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
+#include "gpl/posix/error.h"
+#include "gpl/posix/file.h"
+#include "gpl/posix/process_info.h"
+#include "gpl/posix/spawn.h"
+#include "gpl/posix/this_process.h"
 
 namespace gpl::client {
 namespace {
 
-namespace fs = std::filesystem;
-
-bool says_missing(std::string_view line) {
-  const std::string lower = to_lower(line);
-  const auto signs = {"no such",   "not found", "notfound",    "not exist", "n't exist",
-                      "no module", "cannot",    "can't",       "could not", "couldn't",
-                      "unable",    "missing",   "nonexistent", "failed to"};
-  return std::any_of(signs.begin(), signs.end(),
-                     [&](const char* sign) { return lower.find(sign) != lower.npos; });
+bool names_ended_attempt(std::string_view words, const std::string& source) {
+  return std::ranges::any_of(split(words, '\n'), [&](std::string_view line) {
+    const std::size_t path = line.find('/');
+    return line.contains(posix::errno_text(ENOTDIR)) && path != std::string_view::npos &&
+           !path_at_home(
+                std::string(line.substr(path, line.find_first_of("'\":", path) - path)) + "/.",
+                source)
+                .empty();
+  });
 }
 
-/// What may be a path: all between quotes, and words.
-std::vector<std::string> names_in_line(std::string_view line) {
-  std::vector<std::string> names;
-  for (const std::string_view ends : {"'\"`", ":", " \t\r'\"`:,;()[]<>="}) {
-    for (std::string_view rest = line; !rest.empty();) {
-      const std::size_t end = std::min(rest.find_first_of(ends), rest.size());
-      std::string_view name = trimmed(rest.substr(0, end));
-      while (name.ends_with('.')) name.remove_suffix(1);
-      if (!name.empty()) names.emplace_back(name);
-      if (line.find("No module named") != line.npos) names.push_back(std::string(name) + ".py");
-      rest.remove_prefix(std::min(end + 1, rest.size()));
-    }
-  }
-  return names;
-}
-
-/// Relative paths that are there below `source`, those of the last line first.
-std::vector<std::string> paths_named(std::string_view words, const std::string& source) {
-  std::vector<std::string> paths;
-  const std::vector<std::string_view> lines = split(words, '\n');
-  for (auto line = lines.rbegin(); line != lines.rend(); ++line) {
-    const bool is_missing = says_missing(*line);
-    for (std::string name : names_in_line(*line)) {
-      if (!is_missing && name.find_first_of("/.") == name.npos) continue;
-      if (const std::string home = path_at_home(name, source); !home.empty())
-        name = fs::path(home).lexically_normal().lexically_relative(source);
-      name = fs::path(name).lexically_normal();
-      if (name.ends_with('/')) name.pop_back();
-      std::error_code none;
-      // What was to be written needs its folder.
-      if (is_missing && !fs::exists(fs::path(source) / name, none))
-        name = fs::path(name).parent_path();
-      if (!split_level(name).rest.empty() && !name.starts_with('/') &&
-          (is_missing || !name.starts_with("..")) && fs::exists(fs::path(source) / name, none))
-        paths.push_back(std::move(name));
-    }
-  }
-  return paths;
-}
-
-/// The absolute paths in lines that report something missing, those of the last line first.
-std::vector<std::string> missing_absolute_paths(std::string_view words) {
-  std::vector<std::string> paths;
-  const std::vector<std::string_view> lines = split(words, '\n');
-  for (auto line = lines.rbegin(); line != lines.rend(); ++line) {
-    // Hugging Face takes a missing directory for the name of a repository.
-    if (!says_missing(*line) && line->find("Repo id must") == std::string_view::npos) continue;
-    for (const std::string& name : names_in_line(*line))
-      if (name.starts_with('/')) paths.push_back(fs::path(name).lexically_normal());
-  }
-  return paths;
-}
-
-std::string placed_elsewhere(std::string_view words, const std::string& source,
-                             const std::vector<DataWish>& data,
-                             const artifact::Selection& selection) {
-  for (std::string path : missing_absolute_paths(words)) {
-    if (path.ends_with('/')) path.pop_back();
-    std::error_code none;
-    if (!fs::exists(path, none)) continue;
-    for (const DataWish& wish : data) {
-      if (!wish.job.empty() || wish.name == ContainerImage::staged_path) continue;
-      const std::string origin = fs::weakly_canonical(fs::path(source) / wish.path, none);
-      if (const auto below = path_inside(origin, fs::weakly_canonical(path, none)))
-        return path + " is a path on this machine. --data placed it at " +
-               shell_words({relative_path(wish.name) + *below}) +
-               " in the job's directory, so use that relative path";
-    }
-    const std::string stored = stored_path_at(source, path);
-    if (std::ranges::binary_search(selection.entries, stored, {}, &artifact::Entry::path))
-      return path +
-             " is a path on this machine. The job runs in a copy of this directory, so use " +
-             "the relative path " + shell_words({relative_path(stored)});
-  }
-  return "";
-}
-
-std::string size_words(const fs::path& path) {
-  constexpr int most_counted = 100'000;
-  std::error_code none;
-  if (fs::is_regular_file(path, none)) return format_file_size(fs::file_size(path, none));
-  std::uint64_t bytes = 0;
-  int counted = 0;
-  for (fs::recursive_directory_iterator
-           at(path, fs::directory_options::skip_permission_denied, none),
-       end;
-       at != end; at.increment(none)) {
-    if (++counted > most_counted) return "over " + format_file_size(bytes);
-    if (const std::uint64_t size = at->file_size(none); !none) bytes += size;
-  }
-  return format_file_size(bytes);
-}
-
-std::string format_ignored_hint(const fs::path& source, const artifact::Ignored& left) {
-  const std::string path = relative_path(left.path);
-  return path + (left.is_folder ? "/" : "") + " was not copied to the job (" +
-         size_words(source / path) + ", ignored by " + left.rule + "). Add it with --stage " +
-         shell_words({path}) + ", or with --data " +
-         shell_words({path.find('/') != std::string::npos ? path + "=" + path : path}) +
-         " to cache it for later runs";
-}
-
-std::string format_parent_hint(const fs::path& source, const std::string& stored,
-                               const JobSpec& spec) {
-  const std::string path = relative_path(stored);
-  return path + " was not copied to the job (" + size_words(source / path) +
-         ", outside the current directory). " +
-         (*spec.layout ? "Add it with --stage " + shell_words({path})
-                       : "Run from a parent directory");
+/// `path` is relative to `source`, and may climb.
+Status record_answer(const std::string& source, const std::string& path, bool sends) {
+  const auto [level, rest] = split_level(path);
+  const std::string file = std::string(ancestor_of(source, level)) + "/.gplignore";
+  std::string pattern = sends ? "!/" : "/";
+  for (const char c : rest)
+    pattern += std::string_view("*?[\\ ").contains(c) ? std::string{'\\', c} : std::string{c};
+  const std::string old = posix::read_file_at(AT_FDCWD, file, std::size_t{64} << 20U).value_or("");
+  std::string lines = (old.empty() || old.ends_with('\n') ? "" : "\n") + pattern + "\n";
+  if (std::error_code gone; sends && std::filesystem::is_directory(source + "/" + path, gone))
+    lines += pattern + "/**\n";
+  const posix::Fd rules(
+      ::open(file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0666));
+  return rules.valid() ? posix::write_all(rules.get(), lines)
+                       : posix::io_error("cannot write " + file);
 }
 
 }  // namespace
 
-std::string left_behind(std::string_view last_words, const std::string& source,
-                        const artifact::Selection& selection, const std::vector<DataWish>& data,
-                        const JobDescription& job) {
-  const bool same_path = *job.requirement.same_path;
-  std::string words(last_words);
-  // With --same-path, the job reports the paths of this machine.
-  if (same_path)
-    for (const std::string& path : missing_absolute_paths(last_words))
-      if (path_inside(project_top(source), path))
-        words += "\nmissing: '" + fs::path(path).lexically_relative(source).string() + "'";
-  for (const std::string& named : paths_named(words, source)) {
-    const std::string path = staged_path_of(source, named);
-    if (path.empty() ||
-        std::ranges::binary_search(selection.entries, path, {}, &artifact::Entry::path))
-      continue;
-    const auto covers = [&](const std::string& top) { return (path + "/").starts_with(top + "/"); };
-    if (std::ranges::any_of(data, covers, &DataWish::name) ||
-        std::ranges::any_of(selection.notes, covers, &artifact::Note::path))
-      continue;
-    const auto left = std::ranges::find_if(selection.ignored, covers, &artifact::Ignored::path);
-    if (left != selection.ignored.end()) return format_ignored_hint(source, *left);
-    if (is_above(path)) return format_parent_hint(source, path, job.spec);
-  }
-  return same_path ? "" : placed_elsewhere(last_words, source, data, selection);
+void offer_to_start_again(const Outcome& outcome, const std::string& source, const Voice& voice) {
+  const auto* exited = std::get_if<Exited>(&outcome);
+  if (exited == nullptr || ::tcgetpgrp(STDIN_FILENO) != ::getpgrp() || ::isatty(STDERR_FILENO) == 0)
+    return;
+  // The worker has chosen this text.
+  const std::string& path = *exited->withheld;
+  const std::string stored = stored_path(path);
+  std::error_code missing;
+  const auto type = std::filesystem::symlink_status(source + "/" + path, missing).type();
+  if (!lies_in_a_folder(stored) || path.contains('\n') || missing ||
+      split_level(stored).level > find_project_levels(source))
+    return;
+  (void)posix::write_all(
+      STDERR_FILENO,
+      std::format("gpl: send {} to jobs, hide it from them, or quit? [s/h/Q] ", in_quotes(path)));
+  std::array<char, 256> typed{};
+  if (std::fgets(typed.data(), typed.size(), stdin) == nullptr) return;
+  const std::string answer = to_lower(trimmed(typed.data()));
+  const bool sends = has_word("s send y yes", answer);
+  if (!sends && !has_word("h hide", answer)) return;
+  // .gplignore has no say outside the project, and would make a home directory a source of files.
+  const bool is_once =
+      sends && (type == std::filesystem::file_type::symlink || is_home_or_root(source));
+  if (const Status recorded = is_once ? success() : record_answer(source, path, sends);
+      !recorded.ok())
+    return voice.complain(recorded.error().message);
+  voice.say(is_once ? "starting again. Next time, pass --data " + shell_words({path})
+                    : "recorded that in .gplignore. Starting again");
+  std::vector<std::string> words = posix::process_arguments(::getpid()).value_or({});
+  const auto command = std::ranges::find(words, "run");
+  if (command == words.end()) return;
+  if (is_once) words.insert(command + 1, "--data=./" + path);
+  std::vector<char*> arguments;
+  for (std::string& word : words) arguments.push_back(word.data());
+  arguments.push_back(nullptr);
+  sigset_t none;
+  sigemptyset(&none);
+  ::sigprocmask(SIG_SETMASK, &none, nullptr);
+  ::execv(posix::own_program().c_str(), arguments.data());
 }
 
 void say_left_behind(Session& session, JobId id, const Voice& voice) {
+  constexpr std::size_t tail_bytes = 4096;
   if (voice.is_quiet() || !session.connected()) return;
   const auto jobs = list_jobs(session, ask_about(id).queries, true);
   if (!jobs.ok() || jobs.value().empty()) return;
   const wire::JobSummary& job = jobs.value().front();
-  std::error_code none;
   if (job.failed == 0 || !job.description) return;
   const JobSpec& spec = job.description->spec;
-  if (job.outcome && std::holds_alternative<Lost>(*job.outcome)) return;
+  const auto* exited = job.outcome ? std::get_if<Exited>(&*job.outcome) : nullptr;
+  if ((job.outcome && std::holds_alternative<Lost>(*job.outcome)) ||
+      (exited != nullptr && !exited->withheld->empty()))
+    return;
   if (const std::string withheld = format_withheld(spec); !withheld.empty())
     voice.say("the job did not get " + withheld);
-  if (spec.folder != fs::current_path(none)) return;
+  if (std::error_code gone; spec.folder != std::filesystem::current_path(gone)) return;
   std::optional<TaskRange> task;
   if (!job.failed_tasks.empty())
     task = {job.failed_tasks.front().first, job.failed_tasks.front().first};
   const auto* not_begun = job.outcome ? std::get_if<FailedToStart>(&*job.outcome) : nullptr;
   const std::string words =
-      not_begun != nullptr ? not_begun->message : last_output(session, id, task, last_words_bytes);
+      not_begun != nullptr ? not_begun->message : last_output(session, id, task, tail_bytes);
   if (const std::string hint = python_failure_hint(words, spec); !hint.empty())
-    return voice.say(hint);
-  if (spec.staging == StagingMode::none) return;
-  if (paths_named(words, spec.folder).empty() && missing_absolute_paths(words).empty()) return;
-  Result<artifact::Selection> selection = select_files(spec, spec.folder, nullptr, Voice(true));
-  if (!selection.ok()) return;
-  std::vector<DataWish> data;
-  for (const std::string& text : spec.data)
-    if (const Result<DataWish> wish = parse_data(text); wish.ok()) data.push_back(wish.value());
-  for (const DataWish& wish : data) (void)add_data(selection.value(), wish.path, wish.name);
-  if (const std::string line =
-          left_behind(words, spec.folder, selection.value(), data, *job.description);
-      !line.empty())
-    voice.say(line);
+    voice.say(hint);
+  else if (names_ended_attempt(words, spec.folder))
+    voice.say(
+        "the job used the directory of an earlier job, whose path a program has stored. Remove "
+        "that "
+        "path from the program's files, and pass --same-path to give every job the project's path");
 }
 
 }  // namespace gpl::client

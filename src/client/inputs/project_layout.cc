@@ -8,6 +8,7 @@
 #include "gpl/client/project_notes.h"
 #include "gpl/client/upload_check.h"
 #include "gpl/core/job_reach.h"
+#include "gpl/probe/directory_identity.h"
 #include "gpl/probe/machine.h"
 
 namespace gpl::client {
@@ -62,7 +63,7 @@ Status choose_layout(SubmissionRequest& request) {
   const std::string& source = request.source;
   if (spec.staging == StagingMode::none) request.job.requirement.same_path = false;
   if (request.skips_directory && *spec.layout && *request.job.requirement.same_path)
-    *spec.layout = JobLayout{spec.folder.substr(1), layout_of(spec).project_levels};
+    (*spec.layout)->directory = spec.folder.substr(1);
   if (request.skips_directory) return check_layout(request.job, reach_of_files(request));
   *spec.layout = {};
   if (spec.staging == StagingMode::none) return success();
@@ -77,9 +78,15 @@ Status choose_layout(SubmissionRequest& request) {
   // A repository in the home directory is no project, but git needs the names below it.
   const std::string git_top = artifact::work_tree_above(source).value_or(source + "/");
   const std::size_t git_levels = depth_of(source) - depth_of(ancestor_of(git_top, 1));
+  // The private queue is on this machine.
+  const auto identity = *request.job.requirement.shell || is_home_or_root(source)
+                            ? std::nullopt
+                            : probe::identify_directory(std::string(ancestor_of(source, levels)));
+  const bool may_be_mounted = same_path || (identity && !*request.job.requirement.no_same_path);
   *spec.layout = JobLayout{
-      same_path ? source.substr(1) : with_short_parents(source, std::max(levels, git_levels)),
+      may_be_mounted ? source.substr(1) : with_short_parents(source, std::max(levels, git_levels)),
       static_cast<std::uint32_t>(levels)};
+  if (identity) (*spec.layout)->identity = identity->to_text();
   return check_layout(request.job, reach_of_files(request));
 }
 

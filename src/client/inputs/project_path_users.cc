@@ -24,8 +24,7 @@ constexpr int max_unpacked_archives = 4;
 
 // The bits of a finding.
 constexpr std::uint64_t names_project = 1;
-constexpr std::uint64_t names_alias = 4;
-constexpr std::uint64_t finding_bits = names_project | names_alias;
+constexpr std::uint64_t finding_bits = 7;
 
 class PathUsers {
  public:
@@ -37,12 +36,6 @@ class PathUsers {
                              : conda != nullptr ? conda
                                                 : "";
     if (root.starts_with(top_ + "/")) environment_ = root;
-    const char* shown = std::getenv("PWD");
-    const std::string alias(
-        ancestor_of(shown != nullptr ? shown : "", project_levels(request.job.spec)));
-    if (std::error_code missing; alias != top_ && alias.starts_with('/') &&
-                                 std::filesystem::equivalent(alias, top_, missing))
-      alias_ = alias;
   }
 
   void search_options() {
@@ -59,7 +52,7 @@ class PathUsers {
   }
 
   void search_files(const std::vector<artifact::Entry>& entries) {
-    const std::string subject = "paths " + top_ + " " + environment_ + " " + alias_;
+    const std::string subject = "paths " + top_ + " " + environment_;
     const std::string note = read_note(request_.source, subject);
     for (std::size_t at = 0; at + sizeof(std::uint64_t) <= note.size(); at += sizeof(std::uint64_t))
       known_.push_back(read_big_endian<std::uint64_t>(note, at));
@@ -75,27 +68,14 @@ class PathUsers {
     write_note(request_.source, subject, text);
   }
 
-  bool has_alias() const { return !alias_.empty(); }
-
-  void warn_of_alias(const Voice& voice) const {
-    if (alias_user_.empty()) return;
-    const std::string warning =
-        "warning: " + alias_user_ + " reaches the project through the link in " + alias_ +
-        ", which may not lead to the job's copy. Use a relative path, or the real path " + top_;
-    request_.job.spec.calls ? say_once(top_, {warning}, voice) : voice.say(warning);
-  }
-
   /// Returns "" if nothing contains the path.
-  std::string format_warning() const {
+  std::string format_users() const {
     constexpr std::size_t max_named = 3;
     constexpr std::size_t max_name_bytes = 200;
     if (users_.empty()) return "";
     std::vector<std::string> names;
     for (const std::string& user : users_) names.push_back(user.substr(0, max_name_bytes));
-    return "warning: " + short_list(names, "", max_named) +
-           (users_.size() == 1 ? " contains" : " contain") + " the path " +
-           top_.substr(0, max_name_bytes) +
-           ", but the job runs in a copy at another path. To mount the copy there, add --same-path";
+    return short_list(names, "", max_named);
   }
 
  private:
@@ -106,14 +86,11 @@ class PathUsers {
   }
 
   std::uint64_t find_in(std::string_view text) const {
-    const bool has_alias = !alias_.empty() && artifact::mentions_path(text, alias_);
-    return (has_alias ? names_alias : 0) |
-           (artifact::mentions_path(text, top_, environment_) ? names_project : 0);
+    return artifact::mentions_path(text, top_, environment_) ? names_project : 0;
   }
 
   void add(const std::string& user, std::uint64_t finding) {
     if ((finding & names_project) != 0) users_.push_back(relative_path(user));
-    if ((finding & finding_bits) == names_alias) alias_user_ = relative_path(user);
   }
 
   void search_entry(const artifact::Entry& entry) {
@@ -157,10 +134,8 @@ class PathUsers {
 
   const SubmissionRequest& request_;
   const std::string top_;
-  std::string alias_;  ///< the shell's path for `top_`, if it leads through a link
   std::string environment_;
   std::vector<std::string> users_;
-  std::string alias_user_;
   // Each is a hash of a file's state, with its finding in the lowest bits.
   std::vector<std::uint64_t> known_;
   std::vector<std::uint64_t> current_;
@@ -173,24 +148,17 @@ class PathUsers {
 }  // namespace
 
 void notice_project_path(SubmissionRequest& request, const artifact::Selection& selection,
-                         const Voice& voice) {
-  JobSpec& spec = request.job.spec;
-  if (!*spec.layout || request.skips_directory || is_home_or_root(request.source)) return;
+                         const Voice& /*voice*/) {
+  Boxed<JobLayout>& layout = *request.job.spec.layout;
+  const Requirement& needs = request.job.requirement;
+  if (!layout || layout->identity->empty() || request.skips_directory || *needs.same_path ||
+      *needs.no_same_path)
+    return;
   PathUsers users(request);
-  if (*request.job.requirement.same_path && !users.has_alias()) return;
   users.search_options();
   users.search_files(selection.entries);
-  users.warn_of_alias(voice);
-  std::string warning = users.format_warning();
-  if (warning.empty() || *request.job.requirement.same_path) return;
-  JobLayout& layout = **spec.layout;
-  const bool is_inside = reach_of_files(request) <= layout.project_levels;
-  if (!is_inside) warning.replace(warning.rfind(". To"), std::string::npos, ". Use relative paths");
-  // A warm interpreter cannot have mounts.
-  if (spec.calls) return say_once(request.source, {warning}, voice);
-  layout.contains_path = is_inside;
-  if (is_inside) layout.directory = request.source.substr(1);
-  if (!voice.is_quiet()) layout.path_users = std::move(warning);
+  layout->path_users = users.format_users();
+  layout->contains_path = !layout->path_users.empty();
 }
 
 }  // namespace gpl::client

@@ -15,6 +15,7 @@
 #include "client/environments/python_files.h"
 #include "client/environments/tool_environment.h"
 #include "client/environments/unsent_environments.h"
+#include "client/inputs/producer.h"
 #include "client/inputs/task_files.h"
 #include "client/inputs/tree_upload.h"
 #include "client/run/placement_warnings.h"
@@ -23,6 +24,7 @@
 #include "gpl/artifact/tree_snapshot.h"
 #include "gpl/client/caller_state.h"
 #include "gpl/client/callers_python.h"
+#include "gpl/client/file_fates.h"
 #include "gpl/client/job_choice.h"
 #include "gpl/client/job_grid.h"
 #include "gpl/client/job_platform.h"
@@ -139,6 +141,7 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
   Result<std::vector<std::string>> of_tasks = stage_task_files(request);
   if (!of_tasks.ok()) return of_tasks.error();
   std::vector<std::string> task_paths = std::move(of_tasks).value();
+  stage_project_data(request);
   if (Status chosen = choose_layout(request); !chosen.ok()) return chosen.error();
   JobDescription checked = request.job;
   if (!request.attachments.empty())
@@ -184,7 +187,7 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
                     voice);
   if (Status taken = submission.take_data(session, voice); !taken.ok())
     return std::move(taken).error();
-  announce_left_out(submission.request_, submission.selection_, voice);
+  if (Status withheld = submission.withhold_files(); !withheld.ok()) return withheld.error();
   notice_project_path(submission.request_, submission.selection_, voice);
   if (Status moved = submission.attach_long_command(); !moved.ok()) return std::move(moved).error();
   if (Status added =
@@ -210,6 +213,29 @@ Status Submission::make_temp_folder() {
   Result<attempt::TempFolder> folder = attempt::TempFolder::make_at(attempt::TempFolder::plan());
   if (!folder.ok()) return std::move(folder).error();
   temp_.emplace(std::move(folder).value());
+  return success();
+}
+
+Status Submission::withhold_files() {
+  if (request_.skips_directory || !*request_.job.spec.layout) return success();
+  const std::vector<artifact::WithheldRow> rows = decide_fates(request_, selection_);
+  if (rows.empty()) return success();
+  (*request_.job.spec.layout)->withholds = true;
+  const std::string name(withheld_list);
+  if (Status made = make_temp_folder(); !made.ok()) return made;
+  const std::string path = temp_->path() + "/" + name;
+  const posix::Fd file(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  // Equal files make an equal tree.
+  constexpr timespec times[] = {{0, UTIME_OMIT}, {1, 0}};
+  struct stat status = {};
+  if (!posix::write_all(file.get(), artifact::encode_withheld(rows)).ok() ||
+      ::futimens(file.get(), times) != 0 || ::fstat(file.get(), &status) != 0)
+    return posix::io_error("cannot write " + path);
+  std::vector<artifact::Entry>& entries = selection_.entries;
+  entries
+      .insert(std::ranges::lower_bound(entries, name, {}, &artifact::Entry::path),
+              artifact::entry_of(name, status))
+      ->source = path;
   return success();
 }
 

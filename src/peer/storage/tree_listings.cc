@@ -17,7 +17,7 @@ std::pair<std::uint64_t, std::uint64_t> weight_of(const artifact::Manifest& mani
   std::uint64_t counts[2] = {};
   std::uint64_t bytes[2] = {};
   for (const artifact::TreeEntry& entry : manifest.entries) {
-    const bool is_other = is_above(entry.path) || entry.path == former_path_link;
+    const bool is_other = is_above(entry.path) || is_tree_note(entry.path);
     if (!is_other || entry.type != artifact::EntryType::directory) ++counts[is_other ? 1 : 0];
     bytes[is_other ? 1 : 0] += entry.size_bytes;
   }

@@ -1,0 +1,92 @@
+#pragma once
+
+#include <sys/types.h>
+
+#include <csignal>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "gpl/artifact/withheld_list.h"
+#include "gpl/attempt/attempt_run.h"
+#include "gpl/posix/open_watch.h"
+
+namespace gpl::attempt {
+
+/// The keeper gets this signal when a process opens a placeholder.
+inline constexpr int placeholder_signal = SIGURG;
+
+/// The events of all placeholders of a keeper. A user has few inotify instances.
+struct PlaceholderEvents {
+  void take();
+
+  posix::Fd descriptor;
+  posix::Watch readable;
+  std::map<int, std::vector<posix::UseEvent::Kind>> by_watch;
+};
+
+/// The stand-ins for the withheld files in one private copy. Attempts that leave the copy as it was
+/// use them one after the other. See docs/internals/withheld.md.
+class Placeholders {
+ public:
+  using Row = artifact::WithheldRow;
+
+  /// Creates them below `work`, wherever nothing else has their names. `site` must outlive this.
+  Placeholders(AttemptSite& site, const std::string& work, const JobLayout& layout);
+  Placeholders(const Placeholders&) = delete;
+  Placeholders& operator=(const Placeholders&) = delete;
+  ~Placeholders();
+
+  /// A row that cannot be watched, so that no job may start. Otherwise null.
+  const Row* unwatched() const { return unwatched_; }
+  /// A directory that lacks some of its names, or null.
+  const Row* incomplete() const;
+  /// Forgets what happened before an attempt.
+  void begin();
+  /// Lets waiting writers go on, and returns the rows that were read since the last call. `guard`
+  /// is the ancestor of the attempt's processes. A reader waits until `abandon` or its death.
+  std::vector<const Row*> check(pid_t guard);
+  /// Lets the reader of a row go on, with an empty file.
+  void abandon(const Row& row);
+  /// Call this once no process is left. Turns what was written into ordinary files, and returns the
+  /// rows that were read, renamed or linked.
+  std::vector<const Row*> finish();
+  /// After `finish`: whether another attempt can use them.
+  bool are_intact() const { return are_intact_; }
+
+ private:
+  enum class State : std::uint8_t { blocked, watched, settled };
+  struct Item {
+    const Row* row = nullptr;
+    std::string path;  ///< placed
+    posix::Fd file;
+    State state = State::blocked;
+    int watch = -1;
+    bool is_appending = false;  ///< its writer is known to append
+    bool is_open = false;       ///< a file by the job, or a directory by gpl
+  };
+
+  bool create(const Row& row, const std::string& path);
+  bool watch(Item& item);
+  bool admit_writer(Item& item, pid_t guard);
+  bool was_read(Item& item);
+  bool was_used(Item& item);
+  void settle(Item& item);
+
+  AttemptSite& site_;
+  posix::Fd work_;
+  std::vector<Row> rows_;
+  std::vector<Item> items_;
+  const Row* unwatched_ = nullptr;
+  std::uint64_t signals_seen_ = 0;
+  bool are_intact_ = true;
+};
+
+/// The path that the user should send or hide, in the relative form.
+std::string remedy_path(const artifact::WithheldRow& row);
+/// Names both remedies.
+std::string format_remedies(const artifact::WithheldRow& row);
+
+}  // namespace gpl::attempt

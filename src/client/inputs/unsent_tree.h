@@ -1,0 +1,36 @@
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "gpl/artifact/entry.h"
+#include "gpl/artifact/withheld_list.h"
+
+namespace gpl::client {
+
+/// A path that the ignore rules have left out, with as much of its contents as has been listed.
+struct UnsentPath {
+  /// Reads at most `max_names` names, unless it has more already.
+  void list(std::size_t max_names);
+  /// Fills `entry` on first use. Returns false unless it is a file, a directory or a link.
+  bool examine();
+
+  std::string path;    ///< stored
+  std::string source;  ///< absolute
+  bool is_folder = false;
+  std::size_t top = 0;      ///< the index of its row in Selection::ignored
+  std::uint32_t depth = 0;  ///< below that row
+  std::optional<artifact::Entry> entry = {};
+  bool is_placeholder = false;  ///< of the job that runs gpl
+  bool is_listed = false;       ///< `children` are all of them
+  enum class Fate : std::uint8_t { open, sent, absent };
+  Fate fate = Fate::open;  ///< for a directory that is sent, its children decide for themselves
+  std::vector<UnsentPath> children = {};
+};
+
+/// Moves paths with different suffixes to the front, so that a sample has every kind of file.
+void diversify(std::vector<UnsentPath*>& paths);
+
+}  // namespace gpl::client
