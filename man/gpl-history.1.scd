@@ -27,7 +27,7 @@ of disk space, or is the leader and has less than 10% and less than 10 GiB free.
 in the cluster, and also apply to jobs that have already ended. Lowering one deletes history permanently.
 The private queue has its own limits.
 
-A job is kept beyond these limits while it has output files that *--out* has not delivered.
+A job is kept beyond these limits while it has output files that *gpl run* has not delivered.
 Output files that were never downloaded are safe for *--keep* or a week, whichever is longer,
 even on a full disk. *gpl-forget*(1) deletes them earlier.
 

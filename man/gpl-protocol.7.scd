@@ -472,7 +472,7 @@ description?+, secrets...+, replaced paths...?+, packages+, shell?+, caller?+)
 	a follow, follow attempt, wait for, watch routes or open tunnel.
 
 *20 ask results* (job, task?, attached, so far, tasks?+, only stored+, source+,
-below+, with earlier+)
+below+, with earlier+, with changes+)
 	Lists the job's stored output files. Response: results, once the job has ended and
 	its files are known. With _so far_, the response is immediate and includes the
 	files of running attempts. The peer waits 5 seconds for an unreachable peer that
@@ -483,7 +483,8 @@ below+, with earlier+)
 	_Below_ limits a source to one path. Each file then has a _role_: 0 if all tasks share it,
 	1 for the input of one task of *--each-file*, and 2 for a skipped output.
 	_With earlier_ adds the versions that a resumed
-	attempt has replaced, below gpl-earlier.
+	attempt has replaced, below gpl-earlier. _With changes_ adds the directories that tasks created
+	and the paths that they deleted, after the files.
 
 *21 fetch file* (job, task, path, offset, size bytes, only digest+)
 	Reads up to _size bytes_, at most 1 MiB, of one output file. Response: file piece.
@@ -491,7 +492,7 @@ below+, with earlier+)
 	With _only digest_, the piece has the hash of its data in place of the data.
 
 *22 forget files* (job, task, paths..., only fetched+, attempt?+)
-	Reports that *--out* delivered these files, or with _only fetched_ that *gpl get*
+	Reports that *gpl run* delivered these files, or with _only fetched_ that *gpl get*
 	downloaded them. Files of attempts after _attempt_ are not meant.
 	_Only fetched_ without paths reports that the
 	value of a spawned call was read, and also goes to the leader. Response: done.
@@ -804,11 +805,12 @@ single copies+, cannot recover+, history+, is incomplete+, was restored+)
 *13 exec ended* (outcome)
 	The command has ended, and all its output has been sent.
 
-*14 results* (files..., kept until?, lacking, missing...+, has more+)
+*14 results* (files..., kept until?, lacking, missing...+, has more+, ran on worker+)
 	_Files_ are ordered by task, then by path. They are stored at least until _kept
 	until_. _Lacking_ gives the reason if the list may be incomplete, and _missing_ the
 	tasks concerned. With _has more_, another results message continues the list, and
-	only the last one has the other fields.
+	only the last one has the other fields. _Ran on worker_ tells a client that an attempt ran on a
+	machine with the role worker, or on one that has left.
 
 *15 file piece* (data, last, changed ns, inode, digest+)
 	For a symbolic link, _data_ is the target. _Last_ marks the end of the file.
@@ -1494,8 +1496,9 @@ keeps+, older was+, older?+)
 	stopping acts like preempt, but the attempt ends as timed out. It is refused unless
 	all nodes of the attempt were warned and the waiter is still queued.
 
-*31 set history limits* (age?, jobs?, at)
-	Changes the given history limits, by which the leader proposes prune.
+*31 set history limits* (age?, jobs?, at, marks age+)
+	Changes the given history limits, by which the leader proposes prune. _Marks age_ sets their
+	_is age set_.
 
 *32 requeue* (job, tasks?, holds, at, by+)
 	Stops the assigned tasks of a batch script, and queues them again without using
@@ -1779,7 +1782,7 @@ time limit?, priority, nodes, is array, task limit?, wait, tasks..., details?, s
 
 *metric value* (name, text)
 
-*results* (files..., kept until?, lacking, missing...+, has more+)
+*results* (files..., kept until?, lacking, missing...+, has more+, ran on worker+)
 	As in the response of this name.
 
 *tasks end* (tasks, outcome, outlived lease, refusal, began, results+, program build+)
@@ -1840,7 +1843,10 @@ line use+, continues+, caller site+)
 secrets..., time limit?, calls?, terminal?, data..., inputs...+, umask?+,
 batch?+, has long command+, skips empty lines+, port?+, call format+, stop?+,
 sealed+, is session+, worker data...?+, python path?+, is generator+, layout?+,
-omits project files+, needs...+, caller?+, variables tree+, offers stdin+, lacks stdin+)
+omits project files+, needs...+, caller?+, variables tree+, offers stdin+, lacks stdin+,
+downloads changes+, required outputs...+)
+	With _downloads changes_ and no _outputs_, a waiting client downloads every change. It fails if a
+	path in _required outputs_ does not exist when the job has succeeded.
 	Staging: copy, none. Call format: plain, packed, actor, streamed; see *FUNCTIONS*.
 	With _lacks stdin_, a rerun fails if it reads the input that its original had.
 	_Secrets_ are names only. _Folder_ is the submitter's
@@ -1910,10 +1916,11 @@ unused+)
 layers...+, omitted layers...+, is whole+, is by task+)
 	The output file or directory _path_ of an earlier job, to be staged at _name_. Both
 	are relative paths of at most 4,096 bytes. The job must be among _after_. A job has
-	at most 100 inputs. The worker adds them to the tree, and sends its keeper a
+	at most 200 inputs. The worker adds them to the tree, and sends its keeper a
 	description without inputs. _Tasks_ limits the input to the files of that range.
 	The files are placed on _layers_, whose jobs must be among _after_ too. _Omitted layers_ are
-	only compared, for a warning. _Is by task_ gives each task the files of its counterpart.
+	ignored. _Is by task_ gives each task the files of its counterpart. In a session, a dot as
+	_path_ and _name_ stands for all output files and deletions, which are applied to the tree.
 
 *checkpoint* (attempt, tree, was, holders..., at, is deleted+, is inherited+, has only outputs+, has outputs+,
 keeps+, older was+, older?+)
@@ -1959,8 +1966,8 @@ gpu memory bytes?+, is awaited?+)
 *job action* (by, action, detail, at)
 	As *changes* in *gpl-status*(1). Each string has at most 200 bytes.
 
-*history limits* (age, jobs)
-	See *--keep* and *--keep-jobs* in *gpl-history*(1).
+*history limits* (age, jobs, is age set+)
+	See *--keep* and *--keep-jobs* in *gpl-history*(1). An _age_ other than a week counts as set.
 
 *run record* (packages, setups..., is truncated)
 	_Packages_ is as in submit job. _Setups_ are setup uses, with at most 100,000 ranges of
@@ -2308,7 +2315,7 @@ is removed+, is unfinished+, role+)
 	_Was restarted_ marks a path outside the job's checkpoint directory that an earlier
 	attempt also wrote.
 	A client downloads the files of a grid's task into _directory_.
-	Between peers, _is removed_ marks a staged path that the attempt deleted.
+	_Is removed_ marks a staged path that the attempt deleted. A new directory has no _stored_.
 	_Is unfinished_ tells a client that the array task has not succeeded.
 
 *stored file* (content, holders..., use, is declared, is from checkpoint, unavailable)

@@ -13,7 +13,7 @@ gpl-run - run a command as a job and wait for it
 # DESCRIPTION
 
 *gpl run* copies the current directory and its project, runs _COMMAND_ in the copy, and streams its
-output. When the command ends, *gpl run* downloads the files selected by *--out* and exits
+output. When the command ends, *gpl run* downloads what it has changed, and exits
 with the command's exit code.
 
 The arguments after *--* are passed unchanged, without a shell; only *--forward* replaces
@@ -41,7 +41,7 @@ warning. A default of the project does not.
 
 *--name* _NAME_
 	Name the job. Listings show the name instead of the command, and commands accept it as
-	_JOB_. A name that looks like a job ID, such as 1 or last, causes a warning.
+	_JOB_. A name that looks like a job ID, such as 1 or last, does not select the job.
 
 *--env* _K_[=_V_]
 	Set the environment variable _K_ to _V_. Without =_V_, copy its current value, if it
@@ -58,8 +58,8 @@ warning. A default of the project does not.
 	Each line is _K_=_V_, or _K_ alone to copy its current value. A line may start with
 	*export*. Spaces around the name and the value are dropped. A # starts a comment at the
 	start of a line or after a space. A value in single or double quotes keeps its spaces
-	and may span lines. In double quotes, \\n, \\", \\$ and \\\\ are escapes. References to
-	other variables are not expanded, and cause a warning.
+	and may span lines. In double quotes, \\n, \\", \\$ and \\\\ are escapes. $NAME and ~ are
+	not expanded, and are refused outside single quotes.
 
 *--secret* _K_
 	Copy the variable _K_ to the job as a secret, such as a password or token. *gpl* never
@@ -208,7 +208,7 @@ warning. A default of the project does not.
 	*each*, for arrays: each task starts as soon as the task of _JOB_ with the same number
 	has succeeded, and fails to start if that task fails. A task without such a counterpart
 	is treated as with *ok*. With *--data* _JOB_:_PATH_, each task gets only the files of
-	its counterpart. _JOB_+:_PATH_ adds the files that belong to no task, such as skipped outputs.
+	its counterpart, and those that belong to no task, such as skipped outputs.
 
 *--allow-pending*
 	Queue the job even if no current machine can run it, so that it starts when a suitable
@@ -239,10 +239,10 @@ See ARRAYS.
 *--each-line* _FILE_
 	Run one task for each line of _FILE_, or of standard input if _FILE_ is *-*. The line
 	is passed as the last argument. Add *--array* to select lines, counted from 0, or
-	*--array %8* to run 8 at a time. Blank lines are skipped with a warning, and the other
+	*--array %8* to run 8 at a time. Blank lines are skipped, and the other
 	tasks keep their numbers. If that would need more than 1,000 gaps, the blank lines
-	become tasks that succeed without running the command. Spaces are kept; a trailing one
-	causes a warning. See TEXT FILES in *gpl*(1).
+	become tasks that succeed without running the command. Spaces are kept.
+	See TEXT FILES in *gpl*(1).
 
 *--each-file* _PATTERN_
 	Run one task for each file or directory that matches the glob. A task gets only its own.
@@ -309,44 +309,46 @@ The paths of *--out*, *--stage*, *--checkpoint* and a lock file, and the _NAME_ 
 start with ../ or be absolute paths inside the project.
 
 *--out* _PATTERN_
-	Download matching new and changed files when the job ends,
-	even if it fails. May be repeated. See OUTPUT FILES.
+	Download only the matching changes, instead of all. May be repeated. *--out ''* downloads
+	nothing, and drops earlier patterns. A path without wildcards must exist when the job has
+	succeeded. See OUTPUT FILES.
 
 *--stage* _PATH_
 	Stage _PATH_ and everything below it, regardless of ignore rules. May be repeated. See
 	STAGING.
 
 *--data* _PATH_[=_NAME_]
-	Copy a file or directory from anywhere into the job's directory as _NAME_, which
-	defaults to the last component of _PATH_. Ignore rules and the default staging limit
+	Send a file or directory from anywhere to the job. Ignore rules and the default staging limit
 	do not apply. Symbolic links that point outside it are replaced by their targets. The
 	data stays cached on the peers, and later jobs prefer machines that have it; see
 	*gpl-data*(1). May be repeated.
 
-	The form _JOB_:_PATH_ uses an output file or directory of another job, given by its
-	number, its name or *last*. For an array or a multi-node job, it takes the files of all
+	Without _NAME_, a relative _PATH_, or an absolute one in the project, keeps its place.
+	A second copy appears under its last component, unless your directory has something
+	else of that name. _PATH_=_PATH_ avoids that copy. Any other _PATH_ appears only under its last component.
+
+	An argument of the command that is exactly _PATH_, also after _OPTION_=, is replaced by the
+	path of the job's copy. A word without a slash or a dot is never replaced.
+
+	The form _JOB_:_PATH_ uses a file or directory of another job, given by its
+	number, its name or *last*. It replaces your own files at _PATH_, and also gets the second name.
+	For an array or a multi-node job, it takes the files of all
 	tasks. _JOB_._TASK_ takes those of one task, but still waits for the whole job. An
 	existing local path wins, unless _JOB_ is a plain number or *last*.
-	Files that *--out* has already downloaded count too. A job
-	with *--no-stage* does not see the files.
+	Files that were already downloaded count too. It cannot be used with *--no-stage*.
 
-	That form has the files that _JOB_ wrote, and the job's output has a warning if the
-	directory had more. _JOB_+:_PATH_ has the whole directory as _JOB_ left it: also its
-	unchanged files, and those of the jobs that it resumed or repaired with *gpl rerun*. For
-	several tasks of a grid, it lacks the unchanged files.
+	A directory is whole, as _JOB_ left it: it also has the unchanged files, and those of the
+	jobs that _JOB_ resumed or repaired with *gpl rerun*. _JOB_+:_PATH_ is another spelling.
 
-	The new job is queued at once, as if with *--after* _JOB_. Your own *--after* for
-	_JOB_ replaces that condition. If _JOB_ has already ended without success, *gpl*
-	prints a warning and uses its files. The worker fetches the files from the machines
+	The new job is queued at once, as if with *--after* _JOB_, and is refused if _JOB_ has
+	already failed. Your own *--after* for _JOB_ replaces that condition. An input that becomes
+	the new job's *--checkpoint* directory may come from a job that has failed.
+	The worker fetches the files from the machines
 	that hold them, and waits while those are unreachable. The job fails to start with
 	code 125 if _PATH_ does not exist, if its files are lost or incomplete, or if two
 	tasks wrote different content to the same path. You need the same permission for
 	_JOB_ as for *gpl get*. The files do not become output files of the new job unless it
 	changes them. If _PATH_ is a symbolic link to another output file, that file is used.
-
-	If _JOB_ was submitted while a peer still ran *gpl* 0.1.0, *gpl* instead waits for it
-	to end, downloads the files to this machine, and then submits the new job. It does
-	the same for each such input after the first 100.
 
 *--worker-data* _PATH_[=_NAME_]
 	Run on a machine where the job's account can read the absolute _PATH_. Nothing is
@@ -495,7 +497,7 @@ start with ../ or be absolute paths inside the project.
 	for 10 minutes after the last one. These entries are tried after the others.
 
 *--follow-links*
-	Download the *--out* files through any symbolic link. See OUTPUT FILES. A job file cannot
+	Download the output files through any symbolic link. See OUTPUT FILES. A job file cannot
 	set this.
 
 *--explain*
@@ -588,7 +590,7 @@ one, or with 0 if none failed. Ctrl-C cancels all tasks.
 *gpl logs*, *wait*, *get*, *cancel* and *rerun* accept _JOB_._TASK_ and
 _JOB_._FIRST-LAST_. *gpl exec* accepts _JOB_._TASK_.
 
-Output, and the files that *--out* names, get a second copy on another machine. If no copy
+Output and output files get a second copy on another machine. If no copy
 is reachable, *gpl logs* and *gpl get* return the rest, name the tasks that are missing,
 and fail. *gpl run* and *gpl attach* do the same when the array ends, and exit with 125
 unless a task failed. Such tasks keep their outcomes; *gpl rerun --missing* selects them.
@@ -619,7 +621,7 @@ The directory before the first placeholder of *--out* exists in each task. Two f
 
 *--skip-existing* skips a task if each *--out* with a placeholder has a file here. Times are not
 compared. A file does not count if it was downloaded on this machine from a task that had not
-succeeded, or if it matches the *--out* of several tasks. No task gets these files, but *--data* _JOB_+:_PATH_ includes them, except for a grid.
+succeeded, or if it matches the *--out* of several tasks. No task gets these files, but *--data* _JOB_:_PATH_ includes them, except for a grid.
 The remaining tasks keep their numbers, unless that needs
 more than 1,000 gaps. If none remains, *gpl* submits no job and exits with 0.
 
@@ -824,12 +826,12 @@ environments and uv's Python builds include their interpreter. System libraries 
 uploaded.
 
 In a project's own environment, *uv run* starts its command directly and installs nothing.
-If it starts _COMMAND_ and _.venv_ lacks a package, see Lock files below. Anywhere else, as in a script, it warns of
-the packages that the machine's uv would install, or that there is no uv to check them. *--no-sync* skips that check.
+If it starts _COMMAND_ and _.venv_ lacks a package, see Lock files below. Anywhere else, as in a script, it exits with 125
+if the machine's uv would install a package, and warns if there is no uv to check that. *--no-sync* skips that check.
 With *--with*, *--env-file* or *UV_ENV_FILE*, it runs the machine's uv on that environment. With other
 options that install packages or select a project, and for all other uv commands, it runs
 the machine's uv unchanged. *pixi run* is removed from _COMMAND_ if a program of the
-environment follows it. *gpl* then warns of the packages that pixi would have installed first.
+environment follows it. If pixi would update the environment first, the worker's pixi runs it instead.
 
 A conda or pixi environment is activated before the job starts, and an uploaded copy is
 relocated. Activation may take 30 seconds and set 128 KiB of variables. The activation
@@ -879,8 +881,8 @@ must be on the job's PATH, or in _~/.local/bin_, _~/.pixi/bin_ or _~/.cargo/bin_
 lacks the tool or the job's *--worker-data*, the build fails at once and the job goes to another
 machine. It fails if none is left. The lock file and its local packages must be inside the project.
 In a member of a uv workspace, _uv.lock_ means the workspace's, and that member is installed.
-The lock file may have 64 MiB. If your uv or pixi finds that the manifest has changed, *gpl* warns
-and uses the lock file as it is.
+The lock file may have 64 MiB. If your uv or pixi finds that the manifest has changed, the job is
+refused.
 
 Up to 64 names after a colon select uv's extras and groups. For pixi, one name selects the environment.
 The corresponding options of a leading *uv run* or *pixi run* count too. uv chooses the version of
@@ -928,13 +930,13 @@ two cases:
   leaves out for that reason, or because their packages are only for some platforms.
 - _COMMAND_ is *uv run* without *--no-sync*, and *uv sync --dry-run* would install a package in
   _.venv_, or replace its Python. Installed extras and groups are kept, and *gpl* names any further
-  package that differs. The job uses _.venv_, with a warning, if the build fails, if _.venv_ has
+  package that differs. The job uses _.venv_, with a warning, if the build fails. It is refused if _.venv_ also has
   packages that _uv.lock_ does not list, or if uv would only build an editable package again.
   A machine without uv passes the job on to another if it can, except with *--nodes*.
 
-*gpl* warns if the lock file does not match the project's dependencies, unless _COMMAND_ has *--frozen*.
+The job is refused if the lock file does not match the project's dependencies, unless _COMMAND_ has *--frozen*.
 That check never starts a build backend. If uv would need one, for dynamic metadata that is not in its
-cache, the warning says that the file was not checked.
+cache, a warning says that the file was not checked.
 
 If your machine has no uv with *--dry-run*, or the interpreter of _.venv_ is a file inside the project, *gpl* reads
 _uv.lock_ itself. It then does not compare conflicting extras, editable packages or those for some platforms.
@@ -1285,20 +1287,36 @@ directory. With a dot or a glob, each node gets the changes of node 0 and then i
 The output files of a job are the files and symbolic links anywhere in its copy that were
 created or changed after the command started. Changes are detected by ctime, so a change
 that preserves the size and modification time is also found. So are the files of a renamed
-directory. Directories themselves,
-sockets, FIFOs and Python's \_\_pycache\_\_ directories are not included.
+directory. Sockets, FIFOs and Python's \_\_pycache\_\_ directories are not included.
+
+When the job ends, even if it fails, *gpl run* downloads every change inside the project: output
+files, new directories with their times, and deletions. *gpl-get*(1) has the rules for deletions and
+for appended text. If a file does not arrive, the exit code is 125. Ctrl-C ends the download, and
+*gpl get* completes it. There are three exceptions:
+
+- A grid, a service, a session and a Python call download only what *--out* names.
+- A path that several tasks or nodes wrote with different content stays in the cluster, and is listed.
+  If *--out* names it, the exit code is 125.
+- If the job ran on a machine with the role worker, a change to a file that it received needs
+  *--out*. Otherwise the file stays as it is, and the exit code is 125.
+
+If a job succeeds, but a path without wildcards that you gave to *--out* does not exist in its
+copy, the exit code is 125. With a placeholder, and in a grid, each task must have its path. A path
+that the job received counts, except a file in a job whose output files all lie outside *--out*.
+The project's defaults are exempt. Only *gpl run* and *gpl attach* check this, so the job's outcome
+is unaffected.
 
 A symbolic link whose target is an absolute path inside the job's copy is saved as a
 relative link, so that it works after a download. The same applies to checkpoints.
 
 A file or directory whose relative path is longer than 4,095 bytes cannot be saved. *gpl*
-names it and saves the other files. With *--out*, a job that succeeded then exits with 125.
+names it and saves the other files. A job that succeeded then exits with 125.
 
 The _PATTERN_ of *--out* is a shell glob, relative to the job's directory. \* and ? match
 characters within a name, [a-z] matches one of a set, and \*\*/ matches any number of
 directories. For example, \*.png matches only at the top level, and \*\*/\*.png matches at
 every level. A pattern that matches a directory selects everything below it, and a single
-dot selects the job's directory. A pattern without a match causes a warning, not a failure.
+dot selects the job's directory. A pattern with a wildcard need not match.
 For paths with ../, see PARENT DIRECTORIES in *gpl-get*(1).
 
 Each download atomically replaces the local file of the same relative path, with
@@ -1328,12 +1346,12 @@ files.
 *gpl run* lists the output files that it did not download, and *gpl-get*(1) fetches them.
 
 A task's files are hashed and synced to disk before its outcome is reported.
-Those that *--out* names get a second copy on another machine, if 15% of its file system
-or 15 GiB stays free. Downloaded files remain stored. They and second copies are deleted
+They get a second copy on another machine, as long as 15% of its file system or 15 GiB stays free.
+Those that *--out* names come first, then the smallest 256 MiB, and then the others if they all fit. Downloaded files remain stored. They and second copies are deleted
 early when less than 10% of the file system, and less than 10 GiB, is free.
 
 Files that *--out* has delivered are also deleted when the cluster forgets their job. That
-happens a week after the job ended, or after 20,000 later jobs have ended. A job with
+happens after 20,000 later jobs have ended, or after a week if a disk needs the room. A job with
 other stored output files is remembered until those are deleted. Files are not deleted for
 space while an unfinished job depends on their job. An administrator can change these
 limits; see *gpl-history*(1).
@@ -1559,7 +1577,7 @@ are not valid UTF-8 are replaced by U+FFFD.
 	The largest resident set size among those processes. Null for a cluster job.
 
 *brought_back*
-	The files downloaded by *--out*, as a list of {"path", "bytes"}. *bytes* is null for a
+	The downloaded files, as a list of {"path", "bytes"}. *bytes* is null for a
 	symbolic link.
 
 *kept*
@@ -1613,14 +1631,13 @@ keys of the project file that the job does not use, each with *key*, *origin* an
 
 # EXAMPLES
 
-Run a command, then download its output files:
+Run a command, and download what it changes:
 
 ```
 gpl run --gpus 1 -- python3 train.py --lr 0.1
-gpl get last
 ```
 
-Set a time limit and download some files automatically:
+Set a time limit and download only some files:
 
 ```
 gpl run --out 'out/*.mp4' --time-limit 2h -- bash transcode.sh

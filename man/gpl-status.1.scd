@@ -374,7 +374,7 @@ has the list *jobs*. Otherwise it has these keys:
 	True if *gpl run* or *gpl attach* was attached to the job and has disconnected.
 
 *kept_files*, *kept_bytes*, *kept_until_ms*
-	The output files on all reachable machines that *--out* has not delivered.
+	The output files on all reachable machines that *gpl run* has not delivered.
 
 *output_copies*, *file_copies*
 	The smallest number of cluster members that hold the output, or the files, of any one

@@ -397,8 +397,8 @@ Dependencies (*--after*)
 	1,024 per job.
 
 Inputs from other jobs (*--data* _JOB_:_PATH_)
-	Workers fetch 100 per job, and the client downloads any others. Each path and name can
-	have 4,096 bytes. _JOB_+:_PATH_ can combine 200 sets of files, which is a chain of
+	200 per job. One that appears in two places counts twice. Each path and name can
+	have 4,096 bytes. One input can combine 200 sets of files, which is a chain of
 	about 100 jobs.
 
 Nodes (*--nodes*) and ranks per node (*--ranks-per-node*)

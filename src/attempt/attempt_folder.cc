@@ -16,6 +16,7 @@
 #include "gpl/artifact/chunk.h"
 #include "gpl/artifact/delivery.h"
 #include "gpl/artifact/folder.h"
+#include "gpl/artifact/made_directories.h"
 #include "gpl/artifact/made_files.h"
 #include "gpl/attempt/lent_work.h"
 #include "gpl/attempt/output_links.h"
@@ -436,6 +437,10 @@ Result<bool> AttemptFolder::collect(const artifact::StartMark& mark,
         !written.ok())
       return written.error();
   }
+  if (Status recorded = artifact::record_made_directories(folder_.get(), work_path(),
+                                                          layout.directory, made.value().folders);
+      !recorded.ok())
+    return recorded.error();
   const std::vector<artifact::Entry>& too_long = made.value().too_long;
   if (made.value().files.empty() && too_long.empty()) return is_as_staged();
   if (::mkdirat(folder_.get(), "files", 0700) != 0 && errno != EEXIST)

@@ -489,6 +489,8 @@ constexpr JobOption declared_options[] = {
      [](Text text, JobRequest& to) {
        std::vector<std::string>& outputs = to.job.spec.outputs;
        if (!text.empty()) return append<std::string>(client::job_path_of(text), outputs);
+       to.job.spec.downloads_changes = false;
+       to.job.spec.required_outputs->clear();
        return assign(std::vector<std::string>(), outputs);
      }},
     {{"out", Kind::list, "PATTERN", files_group,

@@ -174,11 +174,12 @@ Result<JobRequest> read_options(const cli::ParsedOptions& given, std::string& fa
   }
   for (const std::string& file : options.all("env-file")) {
     faulty = "env-file";
-    const Result<std::vector<std::string>> entries = read_env_file(file, asked.warnings);
+    const Result<std::vector<std::string>> entries = read_env_file(file);
     if (!entries.ok()) return entries.error();
     for (const std::string& entry : entries.value()) client::add_variable(job.spec, entry);
   }
   faulty.clear();
+  if (Status valid = check_variable_names(options.all("env")); !valid.ok()) return valid.error();
   for (const std::string& entry : options.all("env")) client::add_variable(job.spec, entry);
   if (options.has("checkpoint-every") && !options.has("checkpoint"))
     return Error{Code::invalid, "--checkpoint-every requires --checkpoint DIR"};
@@ -231,11 +232,11 @@ Result<JobRequest> read_job(const cli::ParsedOptions& options, JobRequest base) 
   if (asked.ok() && !options.has("quiet")) {
     warn_if_size_lacks_unit("--memory", options.last("memory"));
     warn_if_size_lacks_unit("--gpu-memory", options.last("gpu-memory"));
+  }
+  if (asked.ok()) {
     warn_if_command_selects_gpus(asked.value().job);
     for (const std::string& warning : asked.value().warnings) warn_once(warning);
-    warn_of_variable_names(options.all("env"));
     if (!options.has("no-stage")) warn_of_ignore_file();
-    warn_of_job_name(options.last("name"));
   }
   const std::string option = "--" + faulty;
   if (asked.ok() || faulty.empty() || asked.error().message.starts_with(option)) return asked;
@@ -300,11 +301,8 @@ Result<JobRequest> read_job_request(const std::string& command,
   Result<JobRequest> asked = defaults.value().read_job_with(options);
   if (asked.ok()) record_origins(asked.value(), options, flags, words.empty() ? "" : words.front());
   if (asked.ok()) settle_downloads(asked.value());
-  if (asked.ok() && !options.has("quiet")) {
-    if (!words.empty()) announce_job_file(asked.value(), words.front());
-    warn_of_script(options.rest, command);
-    warn_of_slurm_variables(options.rest, asked.value().job);
-  }
+  if (asked.ok() && !options.has("quiet") && !words.empty())
+    announce_job_file(asked.value(), words.front());
   // With a job file, the options include values from --env-file, which must not be printed.
   if (asked.ok() && words.empty())
     asked.value().invocation = invocation_of(command, table, options);
@@ -342,6 +340,8 @@ Result<client::SubmissionRequest> submission_of(const JobRequest& asked,
     request.secrets.push_back({name, value});
   }
   request.job = asked.job;
+  if (asked.downloads_changes) request.job.spec.downloads_changes = true;
+  request.job.spec.required_outputs->append_range(asked.required_outputs);
   client::capture_caller(request.job);
   request.job.spec.folder = here;
   request.job.spec.umask = std::optional(own_umask());

@@ -41,7 +41,7 @@ def test_options_that_the_user_did_not_give_cause_no_warning(run):
     assert re.findall(rb"--(\S+) has no effect", done.stderr) == [b"no-build-check"], done.stderr
 
 
-@pytest.mark.parametrize("options", ["--local --data ../home/set", "--data ../home/set", "--data 1:set"])
+@pytest.mark.parametrize("options", ["--local --data ../home/set", "--data ../home/set"])
 def test_no_stage_refuses_data_only_if_the_job_would_read_something_else(run, peer, options):
     write_files(run.home, {"set/table": "fresh"})
     succeeds(run, "run", "--", "cp", "-r", str(run.home / "set"), ".")

@@ -149,6 +149,8 @@ def test_of_what_nobody_follows_head_and_tail_are_kept_and_the_record_says_so(on
     for options in (["--quiet"], ["--timestamps"], ["--tail", "20000"]):
         result = peer.place("logs", *options, str(job))
         assert result.returncode == 125 and b"of output omitted here" in result.stderr, options
+    result = peer.place("attach", "--quiet", str(job))
+    assert result.returncode == 125 and b"of output omitted here" in result.stderr
     for options in (["--tail", "5"], ["--stderr"]):
         result = peer.place("logs", *options, str(job))
         assert (result.returncode, result.stderr) == (0, b""), options

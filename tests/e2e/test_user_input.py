@@ -71,7 +71,6 @@ def test_map_reads_nan_and_names_broken_lines(run):
 @pytest.mark.parametrize("words, warning", [
     (["run", "--env", ".env", "--", "true"], "use --env-file"),
     (["run", "--env", "A = 1", "--", "true"], "not a usual variable name"),
-    (["run", "--", "./crlf.sh"], "Windows (CRLF) line ends"),
     (["call", "builtins:dict", "augment=False"], "write false"),
     (["call", "builtins:str", "{'a': 1}"], "is not valid JSON"),
     (["run", "--time=90", "--", "true"], "--time-limit 90m"),
@@ -96,6 +95,12 @@ def test_an_environment_file_is_refused_if_a_value_would_arrive_changed(run, lin
     value = line[2:].strip('"')
     (run.work / ".env").write_text(f"B='{value}'\n")
     assert succeed(run, "run", "--env-file", ".env", "--", "printenv", "B").stdout.decode() == value + "\n"
+
+
+@pytest.mark.parametrize("entry", [".env", "A = 1"])
+def test_a_variable_that_the_job_would_not_get_is_refused(run, entry):
+    (run.work / ".env").touch()
+    assert run("run", "--env", entry, "--", "true").returncode == 2
 
 
 def test_a_rerun_refuses_an_option_in_place_of_its_command(run):
@@ -203,7 +208,7 @@ def test_a_job_outlasts_a_shortage_of_processes_and_the_cause_is_named(run, work
 
 def test_ignore_rules_that_cannot_match_are_named(run):
     (run.work / ".gplignore").write_bytes(b"# C:\\x\r\ndata\\raw\r\n\\#a\r\n./data\r\ndata/ # big\r\n")
-    assert b".gplignore, lines 2, 4 and 5: " in succeed(run, "run", "--", "true").stderr
+    assert b".gplignore, lines 2, 4 and 5: " in succeed(run, "run", "--quiet", "--", "true").stderr
 
 
 def test_map_names_pasted_markup_and_keeps_trailing_spaces(run):

@@ -382,6 +382,8 @@ int run(Call& call) {
   if (is_plain && report.ok() && report.value().outcome &&
       !std::holds_alternative<FailedToStart>(*report.value().outcome))
     report.value().usage = guard.value()->finish();
+  if (report.ok() && report.value().outcome && !asked.options.has("json"))
+    client::offer_to_start_again(*report.value().outcome, here, voice);
   return finish_attached(session, asked.job.spec, report, asked.options);
 }
 
@@ -414,8 +416,9 @@ int attach(Call& call) {
   attachment.is_submitted_directory =
       job.is_own && !*spec.is_session &&
       std::filesystem::equivalent(spec.folder, attachment.target_folder, missing);
-  attachment.downloads_changes = attachment.is_submitted_directory && spec.outputs.empty() &&
-                                 !spec.calls && !attachment.targets.grid && !*job.service;
+  attachment.downloads_changes =
+      attachment.is_submitted_directory && *spec.downloads_changes && spec.outputs.empty();
+  attachment.required_outputs = *spec.required_outputs;
   // Who began it has the input; but anybody may type at a terminal.
   attachment.spec.offers_stdin = false;
   attachment.spec.pass_stdin =

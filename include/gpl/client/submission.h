@@ -70,8 +70,7 @@ struct SubmissionRequest {  // NOLINT(clang-analyzer-optin.performance.Padding):
 /// it takes, and the request is the same one all along, so that the job is made once.
 class Submission {
  public:
-  /// Selects the files. Each `--data JOB:PATH` becomes an input and a dependency. If JOB
-  /// `has_no_rows`, this waits for it and downloads the files instead.
+  /// Selects the files. Each `--data JOB:PATH` becomes an input and a dependency.
   /// Code::invalid for an invalid job.
   static Result<Submission> begin(Session& session, SubmissionRequest request, const Voice& voice);
 
@@ -92,9 +91,6 @@ class Submission {
  private:
   explicit Submission(SubmissionRequest request) : request_(std::move(request)) {}
   Status take_data(Session& session, const Voice& voice);
-  Status add_input(Session& session, const ChosenJob& chosen, const DataWish& wish, bool is_whole,
-                   const Voice& voice);
-  Status download_data(Session& session, const wire::JobSummary& producer, const DataWish& wish);
   Status withhold_files();
   Status attach_long_command();
   Status make_temp_folder();
@@ -123,7 +119,7 @@ class Submission {
   std::vector<std::string> task_paths_;  ///< of --each-file: stored and sorted
   std::vector<std::string> staged_;
   bool notes_told_ = false;
-  std::optional<attempt::TempFolder> temp_;  ///< files of earlier jobs, and attachments
+  std::optional<attempt::TempFolder> temp_;  ///< attachments
 };
 
 /// The job in which this process runs, by its variables; JobId{} if there is none.

@@ -241,6 +241,10 @@ struct JobSpec {  // NOLINT(clang-analyzer-optin.performance.Padding): the order
   /// is scheduled and restarted like a job without input.
   Added<bool> offers_stdin = {};
   Added<bool> lacks_stdin = {};  ///< a rerun of a job with input: a read fails the job
+  /// Unless it has `outputs`, a client that waits in the submitted directory downloads all changes.
+  Added<bool> downloads_changes = {};
+  /// The typed values of --out that have no wildcard, still with their placeholders.
+  Added<std::vector<std::string>> required_outputs = {};
   friend bool operator==(const JobSpec&, const JobSpec&) = default;
 };
 

@@ -14,7 +14,6 @@ namespace gpl::jobspec {
 Result<std::vector<std::string>> parse_env_file(std::string_view text, const std::string& file);
 
 Result<std::vector<std::string>> read_env_file(const std::string& path);
-inline auto read_env_file(const std::string& path, auto&) { return read_env_file(path); }
 
 /// Turns --env-file into --env, so that it too overrides the variables of a job file or a batch
 /// script.

@@ -15,18 +15,8 @@ void warn_if_size_lacks_unit(const std::string& option, const std::string& text)
 /// again for each function call.
 void warn_once(const std::string& warning);
 
-/// Warns about --env entries whose names no shell could use.
-void warn_of_variable_names(const std::vector<std::string>& entries);
-
-/// Warns if commands would read the name as a job number, `last` or `all`.
-void warn_of_job_name(const std::string& name);
-
-/// If `words` run a script of this directory, warns about its #SBATCH lines and CRLF line ends.
-/// `command` is "run" or "submit".
-void warn_of_script(const std::vector<std::string>& words, const std::string& command);
-
-/// Warns if the shell code that `words` run reads Slurm variables that `job` will not have.
-void warn_of_slurm_variables(const std::vector<std::string>& words, const JobDescription& job);
+/// Refuses --env entries that name a file, or have a space in the name.
+Status check_variable_names(const std::vector<std::string>& entries);
 
 /// Warns about rules in ./.gplignore that are written as Windows or shell paths, and match nothing.
 void warn_of_ignore_file();

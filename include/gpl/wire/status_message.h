@@ -64,7 +64,7 @@ struct AskJobNotes {
 /// The smallest number of peers that hold what any one task left. Absent if no task left any.
 struct JobCopies {
   std::optional<std::uint32_t> output;
-  std::optional<std::uint32_t> files;  ///< a second copy has only the files that `--out` names
+  std::optional<std::uint32_t> files;  ///< only complete copies count
 };
 
 struct JobSummary {

@@ -61,7 +61,7 @@ FunctionCalls::FunctionCalls(SubmissionRequest request, CallList calls, Told tol
       taken_at_(request_.selected_at.value_or(posix::wall_clock())),
       answered_(calls_.arguments.size()) {
   if (calls_.sources.size() != calls_.values.size()) calls_.sources = calls_.values;
-  // Only declared files get a second copy.
+  // This marks the call as spawned, so that its value gets a second copy.
   if (calls_.is_detached) request_.job.spec.outputs.emplace_back(CallValues::value_path);
 }
 

@@ -234,7 +234,7 @@ Attendance::Attendance(Session& session, const Attachment& attachment, const Voi
                  session_.say(question_.number(), wire::Taken{question_.number(), bytes});
                },
                [this](wire::OutputStream stream, int error) { output_failed(stream, error); },
-               [this](std::uint64_t bytes) { voice_.say(skipped_words(bytes)); },
+               [this](std::uint64_t bytes) { voice_.complain(skipped_words(bytes)); },
                [this](const std::string& path, int error) { file_failed(path, error); }}) {
   if (attachment.hide_repetitions) output_.pass_over_repetitions();
 }
@@ -429,7 +429,8 @@ void Attendance::show_answers(const wire::Output& output) {
   for (const CallAnswer& answer : calls_.take(output))
     text += (attachment_.array ? "[" + std::to_string(output.at.task.value) + "] " : "") +
             format_answer(answer);
-  if (calls_.has_gap() && !had_gap) voice_.say("some results were omitted from the job's output");
+  if (calls_.has_gap() && !had_gap)
+    voice_.complain("some results were omitted from the job's output");
   if (!has_lost_output_ && !posix::write_all(attachment_.targets.out, text).ok())
     output_failed(wire::OutputStream::out, errno);
 }
@@ -583,7 +584,8 @@ RunReport Attendance::report() const {
 int Attendance::exit_status() const {
   if (exit_instead_) return *exit_instead_;
   const int status = ended_ ? gpl::exit_status(ended_->outcome) : 125;
-  return status == 0 && (refused_ || lacks_a_file_ || has_lost_output_) ? 125 : status;
+  const bool has_gap = output_.has_gap() || calls_.has_gap();
+  return status == 0 && (refused_ || lacks_a_file_ || has_lost_output_ || has_gap) ? 125 : status;
 }
 
 }  // namespace

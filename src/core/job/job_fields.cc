@@ -76,7 +76,9 @@ using SpecFields = FieldTable<
     Field<&JobSpec::caller, interpreter, session, rerun>,
     Field<&JobSpec::variables_tree, history, notification, build, rerun>,
     Field<&JobSpec::offers_stdin>,
-    Field<&JobSpec::lacks_stdin, rerun>>;
+    Field<&JobSpec::lacks_stdin, rerun>,
+    Field<&JobSpec::downloads_changes, rerun>,
+    Field<&JobSpec::required_outputs, rerun>>;
 
 using RequirementFields = FieldTable<
     Field<&Requirement::gpus, session, rerun_merged>,

@@ -49,8 +49,8 @@ class Mirrors {
     LocalAttempts& attempts;
     PeerId self;
     std::string state_folder;
-    std::uint64_t cap_bytes = std::uint64_t{1} << 30U;  ///< of an attempt on disk; >= 64 KiB
-    std::size_t most_questions = 200;                   ///< at a time
+    std::uint64_t cap_bytes = UINT64_MAX;  ///< of an attempt on disk; >= 64 KiB
+    std::size_t most_questions = 200;      ///< at a time
     std::function<std::string(PeerId)> name_of;
     std::function<bool(PeerId)> is_up;  ///< linked
     std::function<bool(JobId)> is_attached;

@@ -62,6 +62,7 @@ void ResultCopy::take(Result<wire::Answer> response) {
   auto* page = response.ok() ? std::get_if<wire::Results>(&response.value()) : nullptr;
   if (page == nullptr) return finish(Error{Code::busy, "the other peer did not list its files"});
   for (wire::ResultFile& file : page->files) {
+    if (file.is_folder) file.stored->emplace();
     if (!attempts_.contains(file.attempt) || !*file.stored ||
         file.stored->value().is_from_checkpoint)
       continue;
@@ -97,6 +98,10 @@ std::map<Fence, AttemptResults> ResultCopy::group_by_attempt(const wire::Results
   for (wire::ResultFile& file : std::exchange(listed_, {})) {
     wire::StoredFile& stored = file.stored->value();
     AttemptResults& copy = by_attempt[file.attempt];
+    if (file.is_folder) {
+      copy.directories.emplace_back(std::move(file)).stored->reset();
+      continue;
+    }
     if (*file.is_removed) {
       copy.removed.push_back(std::move(file.path));
       continue;
@@ -149,7 +154,8 @@ void ResultCopy::plan(const wire::Results& last_page) {
     }
     std::erase_if(by_attempt, [this](const auto& each) {
       return std::ranges::count(each.second.presence, FilePresence::damaged) > 0 ||
-             (std::ranges::count(each.second.presence, FilePresence::stored) == 0 &&
+             (!each.second.files.empty() &&
+              std::ranges::count(each.second.presence, FilePresence::stored) == 0 &&
               !optional_.contains(each.first));
     });
   } else if (by_attempt.size() != attempts_.size()) {

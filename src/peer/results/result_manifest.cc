@@ -95,6 +95,12 @@ Status write_manifest(const std::string& directory, const AttemptResults& result
   subject.add("worker", std::to_string(results.worker.value));
   if (results.is_adopted) subject.add("adopted", "1");
   if (results.has_all_files) subject.add("all", "1");
+  // A partial copy has the undeclared files that are smaller than this.
+  std::uint64_t lacks_from = max_output_file_bytes;
+  for (std::size_t file = 0; file < results.presence.size(); ++file)
+    if (results.presence[file] == FilePresence::not_copied)
+      lacks_from = std::min(lacks_from, results.files[file].size_bytes);
+  if (results.is_copy()) subject.add("lacks", std::to_string(lacks_from));
   const std::string record = subject.encode();
   std::string body;
   append_big_endian(body, static_cast<std::uint32_t>(record.size()));
@@ -152,8 +158,10 @@ Result<AttemptResults> read_manifest(const std::string& directory, const Fence& 
   results.directories = std::move(directories);
   for (; !results.files.empty() && *results.files.back().is_removed; results.files.pop_back())
     results.removed.push_back(results.files.back().path);
+  const auto lacks_from = number_in<std::uint64_t>(subject.value().get("lacks")).value_or(0);
   for (const wire::ResultFile& file : results.files)
     results.presence.push_back(results.is_copy() && !results.has_all_files &&
+                                       file.size_bytes >= lacks_from &&
                                        !file.stored->value().is_declared
                                    ? FilePresence::not_copied
                                    : FilePresence::stored);
