@@ -1879,11 +1879,16 @@ downloads changes+, required outputs...+)
 	credentials. _Unsent programs_ has the same form, with a directory as each name, and programs in it,
 	separated by slashes, as the value.
 
-*job layout* (directory, project levels, wants same path, path warning)
+*job layout* (directory, project levels, contains path, path users, identity+, withholds+, links...+)
 	_Directory_ is the submitted directory's path in the attempt's _work_, and the project's top
-	is _project levels_ above it. A job without a layout runs directly in _work_. _Wants same
-	path_ requests the automatic mount of *gpl-run*(1), and an attempt without that mount
-	prints _path warning_. Each string has at most 4,095 bytes.
+	is _project levels_ above it. A job without a layout runs directly in _work_.
+	A machine on which the project's directory lacks this _identity_ mounts the copy at its path.
+	With _contains path_ it must, and _path users_ says what contains it. With _withholds_, the tree has
+	the file _.gpl-withheld_. Each of its rows is "KIND SIZE MTIME MODE REMEDY LINK", a NUL byte, a path
+	and a NUL byte. A row whose LINK is not 0 applies only if that entry of _links_ fails.
+
+*outward link* (target, identity)
+	It fails unless _target_ has this _identity_, or exists if that is empty.
 
 	Paths in trees, results and descriptions, except _stage_, have a _stored form_: they start
 	at the submitted directory, and _.gpl-parent-N_ replaces N leading ".." components. The
@@ -1986,7 +1991,7 @@ gpu memory bytes?+, is awaited?+)
 memory?, frameworks..., environment, on, labels..., python?, data..., checks builds+,
 platform?+, built for?+, image?+, exclude...+, avoid?+,
 locked?+, hosts?+, is exclusive+, same path+, gpu code?+, tools?+, shell?+,
-guard id+, is lone call+)
+guard id+, is lone call+, no same path+)
 	_Guard id_ names the socket at which the client of a plain run offers its guard. Such a job, and
 	a lone call, reserve only the CPUs that they request. Only a private queue accepts either.
 	Kinds: cuda, rocm, mps, xpu. Memory sizes are in bytes. _Built for_ is the platform of the
@@ -2174,7 +2179,8 @@ is ephemeral+)
 *trusted machines* (version, keys..., is complete, untrusted..., addresses...)
 	The response of the same name.
 
-*exited* (code)
+*exited* (code, withheld+)
+	_Withheld_ is the path to send or hide if reading it has stopped the task, which is then not retried.
 	The alternatives of an outcome are exited, signalled, timed out, cancelled, failed
 	to start and lost.
 

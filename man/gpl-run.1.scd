@@ -314,8 +314,8 @@ start with ../ or be absolute paths inside the project.
 	succeeded. See OUTPUT FILES.
 
 *--stage* _PATH_
-	Stage _PATH_ and everything below it, regardless of ignore rules. May be repeated. See
-	STAGING.
+	Like *--data* _PATH_, for a path in the project or above the current directory. It gets no
+	second name and is no data set. May be repeated.
 
 *--data* _PATH_[=_NAME_]
 	Send a file or directory from anywhere to the job. Ignore rules and the default staging limit
@@ -375,10 +375,14 @@ start with ../ or be absolute paths inside the project.
 	Save the checkpoint at this interval while the job runs. Default: 5m.
 
 *--same-path*
-	Mount the job's copy of the project at the path that it has here. See ABSOLUTE PATHS.
+	Mount the job's copy at the project's path even on a machine that has the project itself.
+	See ABSOLUTE PATHS.
+
+*--no-same-path*
+	Give the job neither that mount nor an overlay, and thus no user namespace.
 
 *--no-project-files*
-	From a subdirectory, do not stage the project's other files. See STAGING.
+	From a subdirectory, withhold the project's other files. See STAGING.
 
 *--no-git*
 	Do not give the job any git metadata. See GIT.
@@ -1089,47 +1093,45 @@ so later edits do not affect the job. On a file system with reflinks, such as Bt
 XFS, the copy shares blocks with the original. On a terminal, a slow upload shows its
 size, rate and remaining time.
 
-These rules select the files of the current directory:
+Each path of the project is _sent_, _absent_ or _withheld_. *--dry-run* shows which. The first
+rule that matches decides:
 
-- In a git work tree, *gpl* stages the files listed by *git
-  ls-files -co --exclude-standard*. These are all tracked files as they are on disk, and
-  the untracked files not excluded by _.gitignore_, _.git/info/exclude_ or
-  *core.excludesFile*. Submodules and nested work trees use their own rules. *gpl* runs
-  *git*(1) so that it executes no programs configured by the repository.
-- Outside a work tree, the _.gitignore_ files in and below the directory apply. They also
-  apply, with a notice, if git is not installed or rejects the directory, for example
-  because of its owner or a damaged index.
-- _.gplignore_ files use the format of *gitignore*(5) and override git's rules. They can
-  exclude tracked files, and their *!* patterns can include ignored files. Those of parent
-  directories apply up to the project's top.
-- Empty directories are staged. _.git_ is not; see GIT.
-- In the home directory and in _/_, only the paths given to *--stage* are staged, and
-  *gpl* prints a notice.
-- Sockets, FIFOs, devices and unreadable files are skipped with a warning.
+. Sent: what *--data* names.
+. Absent: what _.gplignore_ excludes, and the ignored paths that are environments or caches, or
+  that *--checkpoint* names.
+. Withheld from a cluster: untracked files that are credentials by their names, such as _.env_,
+  or by a private key or token in a settings file of up to 16 KiB. At most 1,000 files are read.
+. Absent from a job with several tasks: untracked files that *gpl* has downloaded from a job of
+  the same program, so that a sweep starts fresh. The program is the command's words before its
+  first option or placeholder, with *-m* _MODULE_.
+. Withheld: the directories that a download has created for the results of tasks.
+. Sent: tracked files as they are on disk, untracked files that git does not ignore, and empty
+  files and directories. Within the staging limit, also an ignored path that an argument names, and
+  ignored files that *gpl* has downloaded. In the private queue, a job with one task gets the other
+  ignored files too, smallest first, up to 5,000 files and 100 MiB.
+. Withheld: everything else.
 
-From the rest of the project, a job gets:
+In a home directory and in _/_, only *--data* is sent, and only the top level's names are withheld.
 
-- The tracked files and empty directories, or without git the files that no rule ignores.
-  A directory that an earlier job got empty keeps existing, without its untracked files.
-  Files with a git filter other than lfs or nbstripout are left out, because git may have
-  decrypted them. Above the limit in *gpl*(1), or with *--no-project-files*, it gets only
-  what git needs: the modified files, _.gitmodules_, and the parents' _.gitignore_ and
-  _.gitattributes_.
-- Editable installs, PYTHONPATH directories and a lock file's local packages, with their
-  untracked files.
-- Existing directories that *--out* or *--checkpoint* names, without further content.
+*git ls-files* decides what is ignored, and runs no programs that the repository configures.
+Submodules and nested work trees use their own rules. Outside a work tree, or if git is missing or
+rejects the directory, the _.gitignore_ files apply. _.gplignore_ files have their format and
+override them: a pattern makes a path absent, and a *!* pattern sends it at any size. Those of parent
+directories apply up to the project's top. Sockets, FIFOs, devices and unreadable files are
+skipped with a notice. For _.git_, see GIT.
 
-The first job from a directory names the ignored and untracked paths that are not sent,
-except caches, environments and those that a _.gplignore_ excludes. So does the first job after that list changes.
+Outside the current directory, files with a git filter other than lfs or nbstripout are withheld,
+because git may have decrypted them. If the rest of the project exceeds the limit in *gpl*(1), its
+untracked files are withheld, and if necessary all but those that git needs. Editable installs,
+PYTHONPATH directories and a lock file's local packages are still sent.
 
-*--stage* _PATH_ overrides these rules, and *--stage .* stages the whole current directory.
-If its other files exceed the default staging limit
-(see LIMITS in *gpl*(1)), *gpl run* lists the largest directories and exits with 125.
+*--data .* sends the whole current directory. If the files that are sent by default exceed the
+staging limit (see LIMITS in *gpl*(1)), *gpl run* lists the largest directories and exits with 125.
 
-A symbolic link that is given to *--stage* and points outside the directory is replaced by
+A symbolic link that is given to *--data* and points outside the directory is replaced by
 a copy of its target, and so are the links that lead out of that target.
-If _PATH_ lies behind such a link, only that part is copied. Other links are staged as links, with a warning if the target is
-outside the copy or is excluded.
+If _PATH_ lies behind such a link, only that part is copied. Any other link out of the project stays a link on a
+machine that has the same directory, or for a tracked link the same path. Elsewhere its target is withheld.
 
 An interrupted transfer resumes, and workers that need the same files download from each
 other. In a cluster job, an input file may have other hard links, so compress it with
@@ -1142,11 +1144,6 @@ gpl detects a changed file by its size and times. Repeated writes through a memo
 such as *numpy.memmap*, may change neither, and the job then gets the earlier content.
 Flush the mapping before each submission, or *touch* the file.
 
-If a job fails and its last output mentions a local path that was not staged, *gpl run*
-prints the rule that excluded it. So do *gpl wait*, *gpl logs* and *gpl status* _JOB_ when
-run in that directory. If the output mentions an absolute path that the job has in its own
-directory, for example through *--data*, they print the relative path.
-
 A worker mounts a copy of more than 200 files or 8 MiB as an overlay, if the system allows
 it, so that only modified files are copied. *overlay = false* in *gpl.toml*(5) disables
 this. The project's other files normally do not count. An overlay has two visible effects:
@@ -1155,6 +1152,23 @@ this. The project's other files normally do not count. An overlay has two visibl
 - If the worker is not root, the job runs in a user namespace. It keeps its user and its
   group permissions, but other users' files appear to belong to nobody, and set-user-ID
   programs such as sudo gain no privileges.
+
+## Withheld files
+
+A job sees the name, size and time of a withheld file. Reading, renaming or linking it stops the job
+with exit code 125 and no retry. So does opening it for writing without truncating or appending.
+The job may replace or delete it, or append to it; see OUTPUT FILES. A job with *--tty* and a
+session are not stopped: the read is reported, and finds an empty file.
+
+On a terminal, *gpl run* then asks whether to send or hide the path, records the answer in
+_.gplignore_, and starts the job again.
+
+A job sees at most 1,000 withheld paths beside the files that are sent, and 300 names below those.
+A directory beyond that limit has only a sample of its names. If git ignores it, listing it counts
+as a read. Opening one of its other files fails as if that did not exist.
+
+A worker that cannot observe reads, such as a Mac, refuses a job that has withheld files. On NFS, and
+after an append, the job is stopped just after the read instead of before it.
 
 ## Prefetching
 
@@ -1169,17 +1183,21 @@ it gets another GPU job. See *prefetch* in *gpl.toml*(5).
 
 # ABSOLUTE PATHS
 
-An absolute path refers to the worker's disk, and files there are not output files.
-*--same-path* mounts the copy at the project's original path, for this job only. The mount
-hides what the worker has there, except the job's environment and *--worker-data*. The job
-needs *--image*, or a Linux worker that is root or has user namespaces, with the effects
-described above. No option may then name a place in the job above the project. The project
-cannot be a home directory, and Python calls get no warm interpreter.
+On a machine that does not have the project's directory itself, the copy is mounted at the
+project's path, for this job only. The mount hides what the worker has there, such as an old clone,
+except the job's environment and *--worker-data*. It needs *--image*, or a Linux worker that is root
+or has user namespaces, with the effects described above. Other absolute paths refer to the worker's
+disk, and files there are not output files.
 
-Without the option, *gpl* searches the arguments, variables, links and staged files for the
-project's path. If it occurs, the worker mounts the copy provided that nothing is at that path,
-and that the worker is root or the job has an overlay or an image. An isolated job needs an
-image for this. Otherwise, and for Python calls, a warning names what contains the path.
+The job runs at another path if the mount is impossible, under the system worker, and for a Python
+call, which would lose its warm interpreter. But if another directory is at the project's path, or
+an argument, variable, link or file of the job contains that path, the worker mounts the copy or
+declines the job. With *--no-same-path*, only a worker that has another directory there declines it.
+
+In the private queue and on a shared disk, the project's path leads to the project itself, and a
+program that stores its own directory stores that of one attempt. A later job cannot write there.
+*--same-path* mounts the copy on these machines too. No option may then name a place in the job
+above the project, and the project cannot be a home directory.
 
 # GIT
 
@@ -1198,16 +1216,15 @@ as output, and contains:
   all, where each file counts as at least 1 KiB;
 - the remotes, without passwords or tokens.
 
-Commands that need more, such as *log -p* and *checkout*, fail. Use *--stage .git* to
-stage the whole repository. As in a shallow clone, *log* _FILE_, *blame* and
+Commands that need more, such as *log -p* and *checkout*, fail. Use *--data .git* to
+send the whole repository. As in a shallow clone, *log* _FILE_, *blame* and
 *rev-list --count* treat the oldest included commit as the first one.
 
 If the job edits a file whose committed content is absent, *diff* reports it as a binary file;
 if it deletes one, *diff* fails. The content of unmodified files is left out while a
-_.gplignore_ withholds a modified one. Tracked files that were not staged count as unmodified.
+_.gplignore_ excludes a modified one. Tracked files that were not staged count as unmodified.
 
-*status* lists only the untracked files that the job has. Those from above the submitted directory
-need *--stage*.
+*status* lists only the untracked files that the job sees.
 
 Each submodule gets its own minimal _.git_. Filters configured by the repository are not
 run, so a file that needs one may appear modified.
@@ -1619,7 +1636,7 @@ the job after a wait of any length. The table shows it as "later".
 
 The object has *schema*, *files*, *inputs*, *left_out* and *python*. Each element of
 *inputs* is a *--data* _JOB_:_PATH_, and has *job*, *path* and *name*. Each element of
-*left_out* has *path* and *rule*. *python* has *root*, *travels* (whether the environment
+*left_out* has *path*, *rule* and *fate*, which is absent or withheld. *python* has *root*, *travels* (whether the environment
 would be uploaded), *files* and *size_bytes*.
 
 *task_count* is the number of tasks. For a grid, *tasks* has the first 10,000, each with

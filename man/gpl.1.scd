@@ -462,8 +462,8 @@ Open and waiting connections
 ## Files
 
 Files staged by default
-	1 GiB, not counting holes in sparse files, and 100,000 files. Paths given to *--stage*
-	or *--data* do not count, nor do unchanged files that a job has delivered.
+	1 GiB, not counting holes in sparse files, and 100,000 files. Paths given to *--data*
+	or included by _.gplignore_ do not count, nor do unchanged files that a job has delivered.
 
 Tasks of *--each-file* and *--chunk*
 	1,000,000.

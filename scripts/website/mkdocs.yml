@@ -68,6 +68,7 @@ nav:
       - docs/internals/members.md
       - docs/internals/variables.md
       - docs/internals/files.md
+      - docs/internals/withheld.md
       - docs/internals/projects.md
       - docs/internals/results.md
       - docs/internals/deleting.md

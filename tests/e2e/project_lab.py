@@ -98,7 +98,7 @@ def job(script, options="", verb="run"):
 def hinted_flags(stderr):
     """The flags that gpl's messages suggest, as shell text."""
     messages = "\n".join(line for line in stderr.splitlines() if line.startswith("gpl: "))
-    flags = re.findall(r"--same-path|--stage[ =](?!to |PATH)(?:'[^'\n]*'|\\.|[^\s,'])+", messages)
+    flags = re.findall(r"--no-same-path|--data[ =](?!to |PATH)(?:'[^'\n]*'|\\.|[^\s,'])+", messages)
     return list(dict.fromkeys(re.sub(r"(?<=[\w'])\.$", "", flag) for flag in flags))
 
 

@@ -14,21 +14,27 @@ GIT_COMMANDS = ["status --porcelain", "status -s .", "diff", "diff --stat -- .",
 
 
 class Case:
-    """`setup` fills the empty directory `top`. `command` runs in its subdirectory `directory`."""
+    """`setup` fills the empty directory `top`. `script` runs in its subdirectory `directory`.
 
-    def __init__(self, seed, top):
+    On the submitting machine, the absolute path of the project leads to the project itself, and not to a job's copy.
+    """
+
+    def __init__(self, seed, top, names_the_project=True):
         self.random, self.top = random.Random(seed), top
         self.layout = LAYOUTS[seed % len(LAYOUTS)]
         self.has_git = self.layout in ("git", "submodule")
         self.directories = [".", *self.random.sample(DIRECTORIES, 3)]
         self.directory = "." if self.layout == "plain" else self.random.choice(self.directories)
-        self.uses_absolute_paths = seed % 3 == 0
+        self.uses_absolute_paths = names_the_project and seed % 3 == 0
         self.files, self.links, self.count = [], [], 0
         self.movable = ["movable"] if seed % 2 else []
         self.setup = "\n".join(self._setup())
         operations = [self._operation() for _ in range(12)]
         code = self.random.choice([0, 0, 3]) if seed % 4 else 0
-        self.command = "\n".join(["exec 2>&1", *operations, *self._state(seed % 4 == 0), f"exit {code}"])
+        # The second of two commands sees what the first has left.
+        first = self.random.choice([0, 6])
+        self._first = "\n".join(["exec 2>&1", *operations[:first]]) if first else None
+        self._last = "\n".join(["exec 2>&1", *operations[first:], *self._state(seed % 4 == 0), f"exit {code}"])
 
     def _state(self, has_background_work):
         """Operations that use the caller's variables and input, or continue after the command."""
@@ -44,9 +50,14 @@ class Case:
         if has_background_work:
             yield f"(timeout 1.1 yes >/dev/null || echo late > {self._spell(self._new_name())}) &"
 
-    def caller(self, command):
-        """Shell code that runs `command` with the generated variables and input, and shows the input that is left."""
-        return self._caller.replace("COMMAND", command)
+    def script(self, wrap):
+        """Shell code that runs each command as `wrap` spells it, and shows the input that is left."""
+        first = f"{wrap(self._first)} </dev/null || exit\n" if self._first else ""
+        return first + self._caller.replace("COMMAND", wrap(self._last))
+
+    @staticmethod
+    def may_be_withheld(path):
+        return path.endswith(".bin") or "/ignored/" in path
 
     def _new_name(self, directory=None):
         self.count += 1
@@ -61,7 +72,7 @@ class Case:
         return quote(os.path.relpath(f"/{target}", os.path.dirname(f"/{link}")))
 
     def _setup(self):
-        yield "put .gitignore '*.bin'; put shared/values.py 'value = 7'; put movable/inner/file moved"
+        yield "printf '*.bin\\nignored/\\n' > .gitignore; put shared/values.py 'value = 7'; put movable/inner/file moved"
         yield from map(self._add_file, self.directories * 2)
         target, link = self.random.choice(self.files), self._new_name()
         text = quote(os.path.normpath(f"{self.top}/{target}"))
@@ -81,6 +92,13 @@ class Case:
             yield f"commit; echo modified >> {quote(self.random.choice(self.files))}"
         for suffix in self.random.sample(["", "", ".bin", ".bin"], self.random.randrange(4)):
             yield self._add_file(suffix=suffix)
+        if self.random.random() < 0.5:
+            yield self._add_file("ignored")
+            self.directories.append("ignored")
+        if self.random.random() < 0.5:  # A link to another disk.
+            link = self._new_name(self.random.choice(self.directories[:4]))
+            yield f"put ../disk/shard outside; ln -s -- {quote(os.path.dirname(self.top))}/disk {quote(link)}"
+            self.links.append(f"{link}/shard")
         yield "mkdir empty"
         self.directories.append("empty")
 
@@ -102,7 +120,6 @@ class Case:
             "read a link": f"cat {spell(self.random.choice(self.links))} 2>/dev/null || echo dangling",
             "list": f"LC_ALL=C ls {spell(self.random.choice(self.directories))}",
             "create": f"echo new > {spell(new)}",
-            "create above": f"echo above > {spell('.')}/../above{self.count}",
             "write": f"echo written > {spell(old)}",
             "append": f"echo more >> {spell(old)}",
             "rename": f"mv {spell(old)} {spell(new)}",

@@ -1,10 +1,9 @@
 """A generated command gives the same output, exit code and files through gpl as at home.
 
-Only hints about files are followed. Variables, standard input and background work must need none.
+Otherwise it gives 125, with a remedy that works. No case loses local content.
 PATH_SEEDS is the number of seeds for each kind of worker.
 """
 import os
-import re
 import shlex
 
 import pytest
@@ -35,46 +34,33 @@ def files(sh):
     return dict(entry.split("\t", 1) for entry in sh(f"cd {sh.top}/..; {LIST_FILES}").split("\0") if entry)
 
 
-def download(sh, stderr):
-    """Runs each `gpl get` that the messages suggest, including those of `gpl get` itself."""
-    messages, followed = [stderr], set()
-    for message in messages:
-        for quoted, bare in re.findall(r"'(gpl get .*?)'(?=[.,]|$| [a-z])|(gpl get .*)", message, re.MULTILINE):
-            if (command := quoted or bare) not in followed:
-                followed.add(command)
-                messages.append(sh.run(command, check=False).stderr)
-                print(f"$ {command}\n{messages[-1]}")
-
-
 def compare(execute, seed, where, can_mount=True):
     sh = Shell(execute)
-    case, parent = Case(seed, sh.top), os.path.dirname(sh.top)
-    print(f"{case.setup}\n\ncd {shlex.quote(case.directory)}\n{case.caller('COMMAND')}\n{case.command}\n")
+    case, parent = Case(seed, sh.top, names_the_project=where != "--local"), os.path.dirname(sh.top)
+    print(f"{case.setup}\n\ncd {shlex.quote(case.directory)}\n{case.script(str)}\n")
     sh.create(f"{case.setup}\ncp -a {parent} {parent}.original", case.directory)
     before = files(sh)
-    home = sh.run(case.caller(f"sh -ec {shlex.quote(case.command)}"), check=False)
+    home = sh.run(case.script(lambda command: f"sh -ec {shlex.quote(command)}"), check=False)
     assert home.returncode in (0, 3), home.stdout
-    # A download never deletes a file.
-    expected = {**before, **files(sh), "exit code": home.returncode, "output": home.stdout}
+    expected = {**files(sh), "exit code": home.returncode, "output": home.stdout}
     flags = []
     while True:
         sh(f"cd; rm -rf {parent}; cp -a {parent}.original {parent}")
-        done = sh.run(case.caller(job(case.command, " ".join([where, *flags]))), check=False)
+        done = sh.run(case.script(lambda command: job(command, " ".join([where, *flags]))), check=False)
         print(f"$ gpl run {where} {' '.join(flags)}\n{done.stderr}")
-        hints = hinted_flags(done.stderr)
-        assert not set(hints) & set(flags), "a hint repeats a flag"
-        assert case.uses_absolute_paths or "--same-path" not in hints
-        download(sh, done.stderr)
         actual = {**files(sh), "exit code": done.returncode, "output": done.stdout}
-        if actual == expected or not hints:
+        if done.returncode != 125:
             break
-        if "--same-path" in hints and not can_mount:
+        remedies = hinted_flags(done.stderr)
+        if remedies == ["--no-same-path"]:  # The machine has declined the job.
+            assert not can_mount and case.uses_absolute_paths and files(sh) == before
             return
-        if "--same-path" in hints:
-            # The hints after the job's end may concern files that it wrote into the real project.
-            hints = hinted_flags("".join(done.stderr.partition("add --same-path")[:2]))
-        flags += hints
-    assert actual == expected
+        assert remedies and not set(remedies) & set(flags), "it has no remedy that works"
+        flags += remedies
+    # gpl deletes no file that it could not restore.
+    kept = {path: before[path] for path in before.keys() & actual.keys() - expected.keys()
+            if case.may_be_withheld(path)}
+    assert actual == {**expected, **kept}
 
 
 @seeds(1000)

@@ -260,7 +260,7 @@ std::optional<std::string> path_below(const std::string& root, const std::string
 /// a copy of what it leads to is taken in its place. Code::not_found or invalid.
 Result<std::vector<AlwaysTarget>> resolve_always(const std::string& root, const std::string& path) {
   if (path.empty() || path.find('\0') != std::string::npos)
-    return Error{Code::invalid, "--stage needs a path"};
+    return Error{Code::invalid, "the path to send is empty"};
   std::vector<AlwaysTarget> targets;
   std::size_t links_before_last = 0;  // of `targets`, before the link that the path ended in last
   bool ends_in_link = false;
@@ -278,7 +278,8 @@ Result<std::vector<AlwaysTarget>> resolve_always(const std::string& root, const 
     const bool is_there = ::lstat(at.c_str(), &status) == 0 && (!link || ++hops <= most_hops);
     // A link that leads nowhere, or in a circle, is kept as it is.
     if (!is_there && ends_in_link) return targets;
-    if (!is_there) return Error{Code::not_found, "--stage " + path + ": no such file or directory"};
+    if (!is_there)
+      return Error{Code::not_found, "cannot send " + path + ": no such file or directory"};
     if (!link) continue;
     if (const auto inside = path_below(root, at)) {
       if (rest.find_first_not_of('/') == std::string::npos) {
@@ -308,11 +309,11 @@ Result<std::vector<AlwaysTarget>> resolve_always(const std::string& root, const 
     return std::vector<AlwaysTarget>{{std::move(*as_named), at}};
   }
   if (!inside)
-    return Error{Code::invalid, "--stage " + path + " is outside the staged directory " + root +
+    return Error{Code::invalid, path + " is outside the staged directory " + root +
                                     ". Run gpl from a directory that contains both, or use --data"};
   if (::lstat(at.c_str(), &status) == 0 && !S_ISDIR(status.st_mode) && !S_ISREG(status.st_mode))
     return Error{Code::invalid,
-                 "--stage " + path + " is not a regular file or a directory, and cannot be staged"};
+                 path + " is not a regular file or a directory, and cannot be staged"};
   targets.push_back({*inside, {}});
   return targets;
 }

@@ -1,0 +1,149 @@
+"""Each path of a project is sent, absent or withheld, and reading a withheld one stops the job."""
+import json
+import os
+import select
+import time
+
+import pytest
+from conftest import IS_PORTABLE
+from project_lab import Shell, job, project_lab
+from test_functions import script, with_package
+
+pytestmark = pytest.mark.skipif(IS_PORTABLE, reason="it cannot observe reads")
+
+PROJECT = r"""printf 'data/\n*.log\nout/\n' > .gitignore; put train.sh 'echo trained'; commit
+put data/train.csv MADE-UP-ROWS; put run.log 'old line'"""
+AWAY = "--on user"
+PYTHON = "/usr/bin/python3 -c"
+
+
+@pytest.fixture(scope="module")
+def lab(gpl):
+    with project_lab(gpl, "user") as machines:
+        yield machines
+
+
+@pytest.fixture
+def sh(lab):
+    return Shell(lab["laptop"].execute).create(PROJECT, ".")
+
+
+def is_on_worker(lab, text):
+    return lab["user"].execute(f"grep -rqs {text} {lab['user'].base}")[0] == 0
+
+
+def fates(sh, options=""):
+    listing = json.loads(sh(f"gpl run --dry-run --json {options} -- true"))
+    return {each["path"]: each["fate"] for each in listing["left_out"]}
+
+
+@pytest.mark.parametrize("command", [
+    "cat data/train.csv || echo default",
+    "grep -r ROWS data || echo default",
+    "mv data/train.csv moved",
+    "ln data/train.csv linked",
+    "echo row >> data/train.csv; cat data/train.csv >/dev/null",
+    f"{PYTHON} 'import mmap; f = open(\"data/train.csv\", \"r+\"); print(mmap.mmap(f.fileno(), 0)[:3])'",
+])
+def test_reading_stops_the_job_without_a_retry_and_the_remedy_works(sh, command):
+    done = sh.run(job(command, f"{AWAY} --retries 2"), check=False)
+    assert done.returncode == 125 and done.stderr.count("To send it, pass --data data.") == 1, done.stderr
+    assert sh("ls; cat data/train.csv") == "data\nrun.log\ntrain.sh\nMADE-UP-ROWS"
+    assert "default" not in sh(job(command, f"{AWAY} --data data"))
+
+
+def test_names_and_sizes_are_there_and_no_content_leaves(lab, sh):
+    sh("put .env KEY=SECRET-ONE; put deploy.pem '-----BEGIN PRIVATE KEY-----SECRET-TWO'; put data/x SECRET-THREE")
+    show = "ls -A data; stat -c '%n %s %Y' .env deploy.pem data/x"
+    assert sh(job(show, AWAY)) == sh(show)
+    assert fates(sh) == dict.fromkeys([".env", "data", "deploy.pem", "run.log"], "withheld")
+    assert not is_on_worker(lab, "SECRET-") and is_on_worker(lab, "trained")
+    assert sh(job("cat .env", f"{AWAY} --data .env")) == "KEY=SECRET-ONE"
+
+
+def test_replacing_deleting_and_appending_just_work(sh):
+    sh("put a.log one; put b.log two; put c.log three")
+    command = "echo new line >> run.log; : >> c.log; echo other > a.log; cat a.log; echo x > t; mv t b.log; rm -r data"
+    assert sh(job(command, AWAY)) == "other"
+    for _ in range(2):
+        assert sh("cat run.log a.log b.log c.log data/train.csv").split() == \
+            "old line new line other x three MADE-UP-ROWS".split()
+        sh.run("gpl get last", check=False)
+
+
+def test_gplignore_hides_and_sends_and_an_argument_sends(sh):
+    assert sh(f"gpl run {AWAY} -- cat data/train.csv") == "MADE-UP-ROWS"
+    sh(r"printf '/run.log\n!/data\n' > .gplignore")
+    assert sh(job("cat data/train.csv; ls", AWAY)) == "MADE-UP-ROWS\ndata\ntrain.sh"
+    assert fates(sh) == {"run.log": "absent"}
+
+
+def test_the_private_queue_sends_small_ignored_files_to_a_single_job(sh):
+    assert sh(job("cat data/train.csv", "--local")) == "MADE-UP-ROWS"
+    assert sh.run(job("cat data/train.csv", "--local --array 0-1"), check=False).returncode == 125
+
+
+def test_results_go_to_the_next_job_but_a_sweep_starts_fresh(sh):
+    sh("put train.sh 'ls out/last 2>/dev/null || echo fresh; mkdir -p out/last; echo $1 > out/last/model'")
+    assert [sh(f"gpl run {AWAY} -- sh train.sh --lr=1") for _ in range(2)] == ["fresh", "model"]
+    assert sh(f"gpl run {AWAY} --grid lr=2,3 --out out -- sh train.sh --lr={{lr}}").count("fresh") == 2
+    assert fates(sh)["0_lr=2"] == "withheld"
+
+
+def test_a_large_directory_is_sampled_and_listing_it_is_a_read(sh):
+    sh("cd data; for i in $(seq 400); do echo $i > $i.png; done")
+    assert sh(job("ls; test -d data", AWAY)) == "data\nrun.log\ntrain.sh"
+    done = sh.run(job("ls data | wc -l", AWAY), check=False)
+    assert done.returncode == 125 and "listed 'data'" in done.stderr
+    waits = sh("gpl submit " + AWAY + " -- sh -c 'echo > data/new; echo ready; sleep 2'")
+    sh(f"until gpl logs {waits} | grep -q ready; do sleep 0.05; done; gpl ls {waits}; gpl wait {waits}")
+
+
+def test_tasks_share_the_placeholders_and_each_read_is_seen(sh):
+    sh.run(job("case $GPL_TASK_ID in 5) cat run.log;; 7) rm run.log;; *) test -s run.log;; esac",
+               f"{AWAY} --array 0-19%1 --out ''"), check=False)
+    assert sh("gpl status -q --failed last").endswith(".5")
+
+
+def test_the_target_of_a_link_is_withheld_unless_the_worker_has_it(lab, sh):
+    shared = lab["laptop"].shared
+    sh(f"put ../disk/shard private; ln -s ../disk own; put {shared}/set/shard common; ln -s {shared}/set common")
+    assert sh(job("ls own; cat common/shard", AWAY)) == "shard\ncommon"
+    done = sh.run(job("cat own/*", AWAY), check=False)
+    assert done.returncode == 125 and "--data own." in done.stderr
+    assert sh(job("cat own/*", f"{AWAY} --data own")) == sh(job("cat own/*", "--local")) == "private"
+
+
+def test_a_home_directory_shows_only_its_top_level(sh):
+    done = sh.run("cd; put notes.txt private; " + job("ls notes.txt; cat notes.txt", "--local"), check=False)
+    assert (done.returncode, done.stdout) == (125, "notes.txt\n")
+
+
+def test_a_terminal_job_is_only_told(sh):
+    done = sh.run(job("cat run.log; echo went on", f"{AWAY} -t"))
+    assert "read 'run.log'" in done.stdout + done.stderr and "went on" in done.stdout
+
+
+def test_a_warm_call_is_stopped(peer, run):
+    (run.work / ".gitignore").write_text("rate\n")
+    (run.work / "rate").write_text("0.5")
+    script(with_package(run), "@gpulayer.function\ndef look(path): return path and open(path).read()", """
+        assert look.remote("") == look.remote("") == ""
+        assert "'rate'" in str(error_of(lambda: look.remote("ra" + "te")))""")
+
+
+@pytest.mark.parametrize("answer, output, rule", [("s", b"0.5", "!/rate\n"), ("h", b"default", "/rate\n")])
+def test_a_terminal_is_asked_and_the_answer_is_recorded(peer, run, answer, output, rule):
+    (run.work / ".gitignore").write_text("rate\n")
+    (run.work / "rate").write_text("0.5")
+    pid, terminal = os.forkpty()
+    if pid == 0:
+        os.chdir(run.work)
+        os.execve(run.gpl, ["gpl", "run", "--", "sh", "-c", "cat rate || echo default"], run.env)
+    seen, deadline = b"", time.monotonic() + 30
+    for awaited in (b"[s/h/Q]", output):
+        while awaited not in seen and time.monotonic() < deadline:
+            seen += os.read(terminal, 4096) if select.select([terminal], [], [], 1)[0] else b""
+        os.write(terminal, answer.encode() + b"\n")
+    assert os.waitpid(pid, 0)[1] == 0 and (run.work / ".gplignore").read_text() == rule, seen
+    os.close(terminal)
