@@ -266,19 +266,23 @@ class FateFinder {
     row_of_.clear();
   }
 
-  /// Returns the number for WithheldRow::link. Links to one file system share it.
+  /// Returns the number for WithheldRow::link.
   std::uint32_t number_of_target(const std::string& target, bool is_own) {
     std::vector<OutwardLink>& links = *(*job_.spec.layout)->links;
     struct stat status = {};
     ::stat(target.c_str(), &status);
-    std::uint32_t& number = numbers_[{status.st_dev, is_own}];
-    if (number != 0) return number;
     const std::string directory(S_ISDIR(status.st_mode) ? target : ancestor_of(target, 1));
-    const auto identity = is_own ? probe::identify_directory(directory) : std::nullopt;
-    if (links.size() == OutwardLink::max_count || (is_own && !identity))
-      return number = OutwardLink::max_count + 1;
-    links.push_back(is_own ? OutwardLink{directory, identity->to_text()} : OutwardLink{target, ""});
-    return number = static_cast<std::uint32_t>(links.size());
+    auto found = std::ranges::find_if(links, [&](const OutwardLink& each) {
+      return each.target == directory && each.identity.empty() != is_own;
+    });
+    if (found == links.end() && links.size() < OutwardLink::max_count) {
+      const auto identity = is_own ? probe::identify_directory(directory) : std::nullopt;
+      found = links.insert(found, {directory, identity ? identity->to_text() : ""});
+      numbers_.try_emplace(status.st_dev, static_cast<std::uint32_t>(links.size()));
+    }
+    if (found != links.end()) return static_cast<std::uint32_t>(found - links.begin() + 1);
+    // Beyond the limit, another directory of the same file system decides.
+    return numbers_.try_emplace(status.st_dev, OutwardLink::max_count + 1).first->second;
   }
 
   void follow_link(const std::string& path, bool is_own) {
@@ -333,7 +337,7 @@ class FateFinder {
   Allowance staged_{artifact::SelectionOptions().max_files, artifact::SelectionOptions().max_bytes};
   artifact::Selection sent_;     ///< relative to /
   std::set<std::string> links_;  ///< among those
-  std::map<std::pair<dev_t, bool>, std::uint32_t> numbers_;
+  std::map<dev_t, std::uint32_t> numbers_;
   std::vector<WithheldRow> rows_;
   std::map<const UnsentPath*, std::size_t> row_of_;
   std::set<std::size_t> has_withheld_;  ///< rows of `ignored_`

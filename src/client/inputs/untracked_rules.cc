@@ -1,7 +1,6 @@
 #include "client/inputs/untracked_rules.h"
 
 #include <algorithm>
-#include <map>
 #include <ranges>
 
 #include "gpl/client/file_fates.h"
@@ -21,28 +20,26 @@ bool UntrackedRules::is_stale(const artifact::Entry& file) {
   return true;
 }
 
+std::string UntrackedRules::task_directory_of(std::string_view directory) {
+  for (; !split_level(directory).rest.empty(); directory = ancestor_of(directory, 1)) {
+    const auto [known, is_new] = is_of_task_.try_emplace(std::string(directory));
+    if (is_new)
+      known->second =
+          delivered_.is_task_directory(placed_path(job_.spec.folder, directory).value_or(""));
+    if (known->second) return known->first;
+  }
+  return "";
+}
+
 void UntrackedRules::apply(artifact::Selection& selection) {
   using Kind = artifact::Ignored::Kind;
   std::ranges::sort(selection.untracked);
-  const auto source_of = [&](std::string_view path) {
-    return placed_path(job_.spec.folder, path).value_or("");
-  };
-  std::map<std::string, bool, std::less<>> is_of_task;
-  const auto is_in_task_directory = [&](std::string_view path) {
-    for (; !split_level(path).rest.empty(); path = ancestor_of(path, 1)) {
-      const auto [known, is_new] = is_of_task.try_emplace(std::string(path));
-      if (is_new && (known->second = delivered_.is_task_directory(source_of(path))))
-        selection.ignored.push_back(
-            {known->first, true, "gpl, because it has a task's results", Kind::unlisted});
-      if (known->second) return true;
-    }
-    return false;
-  };
+  std::set<std::string> task_directories;
   std::erase_if(selection.entries, [&](const artifact::Entry& entry) {
     if (entry.type == artifact::EntryType::directory ||
         !std::ranges::binary_search(selection.untracked, entry.path))
       return false;
-    const std::string source = source_of(entry.path);
+    const std::string source = placed_path(job_.spec.folder, entry.path).value_or("");
     if (!entry.source.empty() && entry.source != source) return false;  // --data has replaced it
     if (is_secret(source, entry))
       selection.ignored.push_back(
@@ -50,10 +47,22 @@ void UntrackedRules::apply(artifact::Selection& selection) {
     else if (is_stale(entry))
       selection.ignored.push_back(
           {entry.path, false, "gpl, because it is a result of the same program", Kind::hidden});
+    else if (std::string top = task_directory_of(ancestor_of(entry.path, 1)); !top.empty())
+      task_directories.insert(std::move(top));
     else
-      return is_in_task_directory(ancestor_of(entry.path, 1));
+      return false;
     return true;
   });
+  // Its row stands for the ignored files in it too.
+  std::erase_if(selection.ignored, [&](const artifact::Ignored& each) {
+    std::string top = task_directory_of(each.is_folder ? each.path : ancestor_of(each.path, 1));
+    if (top.empty() || each.kind != Kind::ignored || top == each.path) return false;
+    task_directories.insert(std::move(top));
+    return true;
+  });
+  for (const std::string& path : task_directories)
+    selection.ignored.push_back(
+        {path, true, "gpl, because it has a task's results", Kind::unlisted});
   if (emptied_.empty()) return;
   // A program would take an empty directory such as checkpoint-500 for a checkpoint.
   std::set<std::string> used;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <set>
 #include <string>
 
@@ -29,11 +30,15 @@ class UntrackedRules {
   void apply(artifact::Selection& selection);
 
  private:
+  /// Returns the directory of a task's results at or above this one, or "".
+  std::string task_directory_of(std::string_view directory);
+
   const JobDescription& job_;
   std::string program_;  ///< only of a job with several tasks
   DeliveredFiles delivered_;
   CredentialFinder credentials_;
   std::set<std::string, std::less<>> emptied_;
+  std::map<std::string, bool> is_of_task_;
 };
 
 }  // namespace gpl::client
