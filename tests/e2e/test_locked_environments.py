@@ -147,7 +147,7 @@ def test_uv_run_builds_only_if_a_required_package_is_missing_and_uv_can_supply_i
 def test_uv_run_is_refused_if_neither_the_environment_nor_a_build_has_its_packages(laptop):
     Venv(laptop.work / ".venv").install("manual", "1")
     done = laptop("run", "--quiet", "--", "uv", "run", "true", text=True)
-    assert done.returncode == 125 and "lacks thing" in done.stderr and "uv run --no-sync" in done.stderr
+    assert done.returncode == 2 and "lacks thing" in done.stderr and "uv run --no-sync" in done.stderr
     succeeds(laptop, "run", "--", "uv", "run", "--no-sync", "true")
 
 
