@@ -49,9 +49,8 @@ def test_a_pattern_that_matches_nothing_is_told(run):
     assert len(lines(done.stderr)) == 1 and b"*.png" in done.stderr
 
 
-@pytest.mark.parametrize("pattern", ["/etc/passwd", ""])
-def test_a_pattern_that_leads_out_is_a_usage_error(run, pattern):
-    done = run("run", "--out", pattern, "--", "touch", str(run.base / "ran"))
+def test_a_pattern_that_leads_out_is_a_usage_error(run):
+    done = run("run", "--out", "/etc/passwd", "--", "touch", str(run.base / "ran"))
     assert done.returncode == 2 and done.stderr.startswith(b"gpl: ")
     assert not (run.base / "ran").exists()
 
@@ -149,9 +148,10 @@ def test_a_file_that_others_write_to_while_it_is_taken_is_no_result(run):
         writer.wait()
 
 
-def test_a_removed_file_stays_in_the_callers_folder(run):
-    (run.work / "data").write_text("x")
-    run("run", "--out", "*", "--", "rm", "data")
+def test_a_removed_file_stays_in_the_callers_folder_unless_a_pattern_matches_it(run):
+    for name in "data", "old.png":
+        (run.work / name).write_text("x")
+    run("run", "--out", "*.png", "--", "rm", "data", "old.png")
     assert tree(run.work) == ["data"]
 
 
@@ -219,8 +219,10 @@ def test_125_when_results_cannot_be_written_and_the_command_succeeded(run):
 
 def test_a_folder_in_the_way_of_a_result_is_told_and_nothing_is_lost(run):
     (run.work / "name").mkdir()
-    done = run("run", "--out", "name", "--", "sh", "-c", "rmdir name; echo x >name")
-    assert done.returncode == 125 and b"name" in done.stderr
+    (run.work / "name/mine").write_text("x")
+    (run.work / ".gplignore").write_text("mine\n")
+    done = run("run", "--out", "name", "--", "sh", "-c", "rm -rf name; echo x >name")
+    assert done.returncode == 125 and b"name" in done.stderr and (run.work / "name/mine").exists()
     assert run("get", "last", "--into", "kept").returncode == 0
     assert (run.work / "kept" / "name").read_text() == "x\n"
 

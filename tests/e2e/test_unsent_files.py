@@ -10,11 +10,11 @@ APPEND = ("--", "sh", "-c", "echo new >>table.csv")
 
 @pytest.fixture(params=["local", "worker"])
 def project(request, run):
-    """`run`, with a repository that ignores table.csv."""
+    """`run`, with a repository whose table.csv no job sees."""
     if request.param == "worker":
         request.getfixturevalue("peer")
     make_git(run.work)
-    (run.work / ".gitignore").write_text("table.csv\n")
+    (run.work / ".gplignore").write_text("table.csv\n")
     (run.work / "table.csv").write_text("earlier\n")
     return run
 
@@ -26,7 +26,7 @@ def messages(place, *words):
 
 
 def files(directory):
-    return {path.name: path.read_text() for path in directory.iterdir() if path.is_file() and path.name != ".gitignore"}
+    return {path.name: path.read_text() for path in directory.iterdir() if path.is_file() and path.name != ".gplignore"}
 
 
 def test_get_moves_an_ignored_file_aside(project):

@@ -309,7 +309,7 @@ struct ListedJob {
   const client::ChosenJob& chosen;
   Result<client::JobFiles> files;
   std::optional<JobSpec> spec =
-      {};                   ///< only with declared files, deletions, or files above its directory
+      {};                   ///< unless it has only undeclared files in existing directories
   std::size_t skipped = 0;  ///< files that --out has delivered
 };
 
@@ -375,7 +375,7 @@ std::vector<ListedJob> list_files(client::Session& session, std::span<const clie
     if (!listed.files.ok()) continue;
     client::JobFiles& files = listed.files.value();
     if (getting.is_per_task()) files.separate_tasks();
-    if (!files.has_declared() && files.removed().empty() &&
+    if (!files.has_declared() && files.removed().empty() && files.made_directories().empty() &&
         std::ranges::none_of(files.listed(), is_above, &wire::ResultFile::path))
       continue;
     listed.spec = find_job_spec(session, chosen.job.id);

@@ -150,11 +150,15 @@ void TreeChanges::make_directories(const std::vector<artifact::Entry>& done) {
   std::ranges::sort(directories, std::greater<>(), &artifact::Entry::path);
   const auto create = [&](const artifact::DeliveryLevel& part) {
     LocalPaths paths(part.target, part.sparing);
+    std::set<std::string_view> present;  // checking each level of a deep path takes cubic time
     for (const artifact::Entry& entry : part.entries) {
-      if (!lies_in_a_folder(entry.path) || !paths.allows(entry.path + "/")) continue;
       const std::string path = part.target + "/" + entry.path;
-      if (Status made = posix::make_folders(path, 0777); !made.ok())
-        errors_.push_back(made.error().message);
+      if (!present.contains(entry.path)) {
+        if (!lies_in_a_folder(entry.path) || !paths.allows(entry.path + "/")) continue;
+        if (Status made = posix::make_folders(path, 0777); !made.ok())
+          errors_.push_back(made.error().message);
+      }
+      present.insert(ancestor_of(entry.path, 1));
       const timespec times[] = {{0, UTIME_OMIT}, posix::to_timespec(entry.mtime_ns)};
       if (struct stat status{}; ::lstat(path.c_str(), &status) == 0 && S_ISDIR(status.st_mode))
         ::utimensat(AT_FDCWD, path.c_str(), times, AT_SYMLINK_NOFOLLOW);

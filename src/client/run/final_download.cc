@@ -120,12 +120,14 @@ Results download_changes(JobFiles& files, JobId job, const Attachment& attachmen
   return results;
 }
 
-/// A call that raised an exception is a job that succeeded, so this cannot be an error.
-void warn_of_unmatched_patterns(const std::vector<std::string>& patterns, const JobFiles& files,
+/// A pattern with a wildcard need not match. Neither need the path of a call, because a call that
+/// raised an exception is a job that succeeded.
+void warn_of_unmatched_patterns(const Attachment& attachment, const JobFiles& files,
                                 const Voice& voice) {
-  for (const std::string& pattern : patterns) {
+  for (const std::string& pattern : attachment.typed_outputs) {
+    if (!attachment.spec.calls && pattern.find_first_of("*?[") == pattern.npos) continue;
     const artifact::PathPatterns spellings(with_equivalent_patterns({pattern}));
-    if (std::ranges::none_of(files.listed(), [&](const auto& file) {
+    if (std::ranges::none_of(files.listed(), [&](const wire::ResultFile& file) {
           return spellings.matches(artifact::changed_path(file.path));
         }))
       voice.complain("--out '" + relative_path(pattern) + "' matches no new or changed file");
@@ -184,10 +186,11 @@ Results settle_files(Session& session, const RunReport& report, const Attachment
     report_changed_inputs(refused, report.job, voice);
     results.complete = false;
   }
-  if (spec.calls) warn_of_unmatched_patterns(attachment.typed_outputs, files, voice);
   if (report.exit_status == 0 && results.caught_signal == 0 && files.lacking().empty() &&
       !check_required_outputs(session, report.job, attachment, files, voice))
     results.complete = false;
+  if (report.exit_status == 0 && results.complete)
+    warn_of_unmatched_patterns(attachment, files, voice);
   // The outcome of a lost job already names the machine, and no files were named.
   const bool is_known = spec.outputs.empty() && !files.missing().empty() &&
                         std::ranges::all_of(files.missing(), [](const wire::MissingFiles& row) {
