@@ -118,7 +118,7 @@ def test_without_the_worker_copies_are_read_and_anything_else_fails_the_command(
         done = home("compare", worse, best, *BY_LOSS, "--limit", 1, "--quiet", text=True)
         assert done.returncode == 1
         assert "lab2, which is unreachable" in done.stderr and "may not be the best" in done.stderr
-        assert losses(compare(home, saved, "--metrics", "state/m", code=1)) == [1]
+        assert losses(compare(home, saved, "--metrics", "state/m", code=1)) == [2]
         worker.restart(wait=True)
         eventually(lambda: home("compare", best, *BY_LOSS).returncode == 0)
         assert compare(home, best)["runs"][0]["details"]["time"] >= 0

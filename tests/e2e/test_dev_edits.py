@@ -30,20 +30,24 @@ def lose(home, worker):
 
 
 @pytest.mark.parametrize("has_ended", [False, True], ids=["running", "ended"])
-def test_edits_outlive_their_machine_and_a_large_file_is_named(lab, has_ended):
+def test_edits_outlive_their_machine_and_a_large_file_does_after_the_end(lab, has_ended):
     home, worker = lab
     session = Session(home.place, "--on", "lab2")
     before = home.job(session.job)
     session("truncate -s 17M model.pt; echo edited > train.py")
     if has_ended:
         ok(home.place, "cancel", "--wait", session.job)
+        eventually(lambda: home.job(session.job)["file_copies"] == 2)
     await_copy(home)
     after = home.job(session.job)
     assert all(after[key] == before[key] for key in before if "checkpoint" in key)
     lose(home, worker)
-    message = refused(home.place, "get", "dev")
-    print(message)
-    assert "model.pt" in message and "rerun" not in message
+    if has_ended:
+        ok(home.place, "get", "dev")
+        assert (home.place.work / "model.pt").stat().st_size == 17 << 20
+    else:
+        message = refused(home.place, "get", "dev")
+        assert "model.pt" in message and "rerun" not in message
     assert (home.place.work / "train.py").read_text() == "edited\n"
 
 

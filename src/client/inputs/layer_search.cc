@@ -18,7 +18,10 @@ Result<JobDescription> describe_producer(Session& session, JobId id) {
   const Result<ChosenJob> job = choose_job(session, std::to_string(id.value), {.details = true});
   if (!job.ok()) return job.error();
   if (!job.value().job.description)
-    return Error{Code::denied, "the options of " + name_of_job(id) + " cannot be read"};
+    return Error{Code::denied,
+                 job.value().job.is_own
+                     ? "the options of " + name_of_job(id) + " cannot be read"
+                     : "permission denied: " + name_of_job(id) + " belongs to another user"};
   return *job.value().job.description;
 }
 

@@ -62,6 +62,9 @@ Status check_producer(const JobSpec& consumer, const ChosenJob& producer) {
 
 Status take_input(Session& session, JobDescription& job, artifact::Selection& selection,
                   DataWish wish, const Voice& voice) {
+  const std::string path = std::filesystem::path(wish.path).lexically_normal();
+  if (!lies_in_a_folder(path))
+    return Error{Code::invalid, "that is not a path inside a job's directory"};
   // JOB+ is another spelling of JOB, but a job's name may end with the sign too.
   if (wish.job.ends_with('+') && !choose_job(session, wish.job, {}).ok()) wish.job.pop_back();
   const Result<std::optional<ChosenJob>> found = find_producer(session, job, wish, voice);
@@ -78,16 +81,15 @@ Status take_input(Session& session, JobDescription& job, artifact::Selection& se
 
   job.spec.data.push_back(selector_of({chosen}) + ":" + wish.path + "=./" + wish.name);
   JobInput& input = job.spec.inputs->emplace_back(
-      JobInput{producer.id, std::filesystem::path(wish.path).lexically_normal().string(), wish.name,
-               wish.tasks ? wish.tasks : chosen.tasks});
+      JobInput{producer.id, path, wish.name, wish.tasks ? wish.tasks : chosen.tasks});
   input.is_whole = true;
   input.is_by_task =
       !*input.tasks &&
       (wish.is_by_task || std::ranges::contains(job.after, Dependency{producer.id, After::each}));
   if (Status layered = find_layers(session, input, producer); !layered.ok()) return layered;
   if (*input.is_by_task && producer.tasks < count_tasks(job.shape) &&
-      std::ranges::all_of(*input.layers,
-                          [](const InputLayer& layer) { return layer.redone_by.empty(); }))
+      std::ranges::all_of(
+          *input.layers, [](const InputLayer& layer) { return layer.redone_by.empty(); }))
     voice.say(name_of_job(producer.id) +
               " has fewer tasks. A task without a counterpart gets the files of all of them");
   return reserve_for_input(selection, wish.name, input.name == input.path);
