@@ -64,8 +64,8 @@ void keep_installed_extras(const UvProject& project, const UvPlanner& plan_with,
 }
 
 /// A build would lose the extensions that an editable package has compiled in place.
-bool only_needs_warning(const UvProject& project, const probe::UvPlan& plan,
-                        const std::string& name) {
+bool is_built_in_place(const UvProject& project, const probe::UvPlan& plan,
+                       const std::string& name) {
   const auto package = std::ranges::find(project.lock.packages, name, &probe::LockedPackage::name);
   return package != project.lock.packages.end() &&
          package->source == probe::LockedPackage::Source::editable &&
@@ -102,10 +102,10 @@ LockComparison compare_as_uv_run(const UvProject& project, const probe::LocalPyt
   const probe::UvPlan& needed = plan.value();
   if (needed.replaces_python) result.missing.push_back("Python " + project.python);
   for (const auto& [name, version] : needed.additions)
-    if (only_needs_warning(project, needed, name))
-      result.outdated_builds.push_back(name);
-    else
+    if (!is_built_in_place(project, needed, name))
       result.missing.push_back(version.empty() ? name : joined({name, version}, " "));
+    else if (needed.replaced.contains(name))  // unlike after `uv sync --no-install-project`
+      result.outdated_builds.push_back(name);
   if (run.is_exact && !needed.removals.empty() && result.missing.empty())
     result.complaint = "'uv run --exact' would remove " +
                        counted(needed.removals.size(), "package") + ", such as " +

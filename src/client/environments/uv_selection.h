@@ -39,7 +39,7 @@ struct LockComparison {
   std::vector<std::string> undecided_extras;
   std::vector<std::string> not_kept;  ///< a build with `options` omits or changes them
   // Only from compare_as_uv_run:
-  std::vector<std::string> outdated_builds;  ///< editable packages that uv would build
+  std::vector<std::string> outdated_builds;  ///< editable packages that uv would build again
   std::string complaint;                     ///< why the comparison is incomplete
 };
 
