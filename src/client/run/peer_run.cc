@@ -110,6 +110,14 @@ void check_last_save(Session& session, const RunReport& report, const Voice& voi
     warn_of_failed_save(list.value().jobs.front(), voice);
 }
 
+/// A job that a withheld file has stopped will start again, and must not find its own partial work.
+/// The other tasks of an array have finished, so --out still applies to them.
+Attachment without_downloads(Attachment attachment) {
+  attachment.downloads_changes = false;
+  if (!attachment.array || attachment.array->tasks.count() == 1) attachment.spec.outputs.clear();
+  return attachment;
+}
+
 RunReport settle(Session& session, RunReport report, const Attachment& attachment,
                  const std::vector<std::string>* staged, const Voice& voice) {
   if (!report.outcome) return report;
@@ -126,7 +134,11 @@ RunReport settle(Session& session, RunReport report, const Attachment& attachmen
   // Nobody who left in the middle waits for files.
   if (report.interrupted && report.exit_status == 128 + SIGPIPE && !attachment.ends_with_client)
     return report;
-  report.results = settle_files(session, report, attachment, staged, voice);
+  const auto* exited = std::get_if<Exited>(&*report.outcome);
+  report.results = settle_files(
+      session, report,
+      exited != nullptr && !exited->withheld->empty() ? without_downloads(attachment) : attachment,
+      staged, voice);
   if (report.results.complete || report.exit_status != 0) return report;
   report.interrupted = report.results.caught_signal != 0;
   report.exit_status = report.interrupted ? 128 + report.results.caught_signal : 125;
