@@ -179,7 +179,7 @@ class GitCopyMaker {
     take_originals();
     write(".git/index", index);
     there({"-c", "core.splitIndex=false", "update-index", "--force-write-index"});
-    write(".git/info/exclude", "/.gpl/\n");
+    write(".git/info/exclude", own_excludes() + "/.gpl/\n");
     configure(branch, can_find_renames);
     return status_;
   }
@@ -349,6 +349,25 @@ class GitCopyMaker {
     if (!attributes.empty()) write(".git/info/attributes", attributes);
   }
 
+  /// The ignore rules that are in no .gitignore. The job sees the names of such files too.
+  std::string own_excludes() const {
+    // The repository's own settings and links could name any file, such as a private key.
+    std::string personal =
+        maybe({"config", "--global", "--includes", "--path", "core.excludesFile"});
+    const char* config = std::getenv("XDG_CONFIG_HOME");
+    const char* home = std::getenv("HOME");
+    if (personal.empty() && config != nullptr && *config != '\0')
+      personal = std::string(config) + "/git/ignore";
+    if (personal.empty() && home != nullptr) personal = std::string(home) + "/.config/git/ignore";
+    const auto local =
+        std::filesystem::path(top_) / maybe({"rev-parse", "--git-path", "info/exclude"});
+    std::string rules;
+    std::error_code missing;
+    for (const std::string& path : {personal, is_symlink(local, missing) ? "" : local.string()})
+      rules += text_or_none(posix::read_file_at(AT_FDCWD, path, most_blob_bytes)) + "\n";
+    return rules;
+  }
+
   void configure(const std::string& branch, bool can_find_renames) {
     const auto set = [&](const std::string& key, const std::string& value) {
       there({"config", "--add", key, value});
@@ -455,6 +474,7 @@ GitCopy::GitCopy(const std::string& folder) : top_(work_tree_above(folder).value
   const std::string settings =
       text_or_none(posix::read_file_at(AT_FDCWD, common + "/config", most_blob_bytes));
   key_ = folder + settings + std::to_string(modified_ns(common + "/packed-refs")) +
+         std::to_string(modified_ns(common + "/info/exclude")) +
          std::to_string(modified_ns(common + "/refs/tags"));
   std::error_code none;
   for (std::filesystem::recursive_directory_iterator tag(common + "/refs/tags", none), end;
