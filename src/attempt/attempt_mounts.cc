@@ -138,10 +138,10 @@ FailedToStart AttemptMounts::mount_failure(int errno_value) const {
   std::string message =
       *job.requirement.no_same_path
           ? "with --no-same-path, the job could read the other directory " + place + ". Rename it"
-      : has_other_project()
-          ? cause + ". The job could otherwise read the other directory at that path. Rename it"
-          : cause + ". The path is in " + printable(layout_of(job.spec).path_users) +
-                ". If the job does not use it, pass --no-same-path";
+      : layout_of(job.spec).contains_path
+          ? cause + ". The path is in " + printable(layout_of(job.spec).path_users) +
+                ". If the job does not use it, pass --no-same-path"
+          : cause + ". The job could otherwise read the other directory at that path. Rename it";
   return {0, 125, std::move(message), false, true};
 }
 
@@ -151,9 +151,9 @@ ProjectMount AttemptMounts::project_mount() const {
   const JobLayout& layout = layout_of(job.spec);
   if (!*job.spec.layout) return {};
   const bool is_refused = *job.requirement.no_same_path;
+  const bool is_required = needs_project_path();
   // The path of an earlier attempt counts for more, because its checkpoint may contain it.
   const bool is_wanted = is_away() && (former_path_.empty() || former_path_ == project_path());
-  const bool is_required = *job.requirement.same_path || (is_wanted && needs_project_path());
   if (!is_required && !job.checkpoint && (!is_wanted || is_refused)) return {};
   ProjectMount project;
   project.source = ancestor_of(job_directory_in(work_path_, job.spec), layout.project_levels);

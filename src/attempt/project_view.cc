@@ -9,6 +9,7 @@
 #include <filesystem>
 
 #include "gpl/artifact/path_search.h"
+#include "gpl/artifact/withheld_list.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/mount_namespace.h"
@@ -24,8 +25,13 @@ std::string find_file_with_path(const std::string& directory, const std::string&
   std::vector<std::pair<std::uint64_t, std::string>> files = {{0, directory}};
   std::error_code error;
   for (std::filesystem::recursive_directory_iterator at(directory, error), end;
-       at != end && files.size() < max_files; at.increment(error))
-    if (at->is_regular_file(error)) files.emplace_back(at->file_size(error), at->path());
+       at != end && files.size() < max_files; at.increment(error)) {
+    struct stat status = {};
+    if (::lstat(at->path().c_str(), &status) != 0 || artifact::is_placeholder(status))
+      at.disable_recursion_pending();
+    else if (S_ISREG(status.st_mode))
+      files.emplace_back(status.st_size, at->path());
+  }
   std::ranges::sort(files);
   std::uint64_t total_bytes = 0;
   const auto has_path = [&](std::string_view piece) {

@@ -55,8 +55,8 @@ Result<artifact::Selection> select_project(const JobDescription& job, const Sync
         paths.push_back(placed_path(spec.folder.substr(top.size() + 1), path).value_or(""));
     return paths;
   };
-  auto selection = client::select_files(spec, spec.folder, nullptr, client::Voice(true),
-                                        std::move(never), needed_by_git);
+  auto selection =
+      client::select_files(spec, spec.folder, nullptr, std::move(never), needed_by_git);
   if (selection.ok()) client::add_session_packages(selection.value(), job);
   if (selection.ok()) client::remove_withheld(selection.value(), job);
   // `gpl get` gives such a name to the session's side of a conflict.

@@ -36,6 +36,10 @@ std::string encode_withheld(const std::vector<WithheldRow>& rows);
 /// Skips invalid rows, and those beyond `max_withheld_rows`.
 std::vector<WithheldRow> decode_withheld(std::string_view bytes);
 
+/// Returns "DIRECTORY/*.SUFFIX" for a stored path, or "" if it has no suffix, or lies in the job's
+/// directory or one of its parents.
+std::string pattern_of_siblings(std::string_view path);
+
 /// The sticky bit marks a placeholder, so that every search of a job's directory can skip it
 /// without opening it, even after a crash. No staged file has that bit.
 inline constexpr mode_t withheld_directory_mode = S_ISVTX | 0755;

@@ -28,17 +28,15 @@ void stage_project_data(SubmissionRequest& request);
 Status choose_layout(SubmissionRequest& request);
 
 /// Adds the editable installs and local packages that lie elsewhere in the project, in their
-/// places. Unlike the rest of the project, they come with their untracked files, such as a new
-/// module.
+/// places. They come even if the rest of the project exceeds its budget.
 void add_project_packages(artifact::Selection& selection, const SubmissionRequest& request,
                           const Voice& voice);
 /// The same for a later selection, with the packages of the last session from that directory.
 void add_session_packages(artifact::Selection& selection, const JobDescription& job);
 
 /// Searches the command, the variables and the selected files for the project's absolute path, and
-/// completes the layout. May add an attachment.
-void notice_project_path(SubmissionRequest& request, const artifact::Selection& selection,
-                         const Voice& voice);
+/// completes the layout. Replaces a path that leads to the project through a link.
+void notice_project_path(SubmissionRequest& request, const artifact::Selection& selection);
 
 /// Returns the path on this machine for a path in the copy of a job from `directory`, or "".
 std::string path_at_home(std::string_view path, const std::string& directory);

@@ -64,7 +64,7 @@ std::shared_ptr<artifact::GitListing> begin_listing(const std::string& source);
 /// includes the rest of the project, or if that stays behind, the paths from `needed_by_git`.
 Result<artifact::Selection> select_files(
     const JobSpec& spec, const std::string& source, std::shared_ptr<artifact::GitListing> listing,
-    const Voice& voice, std::vector<std::string> never = {},
+    std::vector<std::string> never = {},
     const std::function<std::vector<std::string>()>& needed_by_git = {});
 /// Adds, without their files, the existing directories above that --out and --checkpoint name.
 void add_output_directories(artifact::Selection& selection, const JobDescription& job,

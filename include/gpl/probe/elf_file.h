@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <initializer_list>
 #include <optional>
 #include <string>
 #include <vector>
@@ -22,6 +23,8 @@ class ElfFile {
   std::string build_id() const;
   /// The libraries that the file needs (DT_NEEDED), such as "libcudart.so.12".
   std::vector<std::string> dependencies() const;
+  /// The lists of directories in which it looks for them first (DT_RPATH and DT_RUNPATH).
+  std::vector<std::string> search_paths() const;
   /// The CUDA release and the targets of the embedded GPU code.
   std::optional<FrameworkBuild> cuda_build() const;
 
@@ -30,6 +33,7 @@ class ElfFile {
     std::uint64_t offset = 0;
     std::uint64_t size = 0;
   };
+  std::vector<std::string> dynamic_strings(std::initializer_list<std::uint64_t> tags) const;
   Section find_section(std::string_view name) const;
   std::string start_of(std::string_view section) const;
 

@@ -2,6 +2,7 @@
 
 #include <format>
 
+#include "gpl/core/job_paths.h"
 #include "gpl/core/job_spec.h"
 #include "gpl/core/text.h"
 
@@ -31,6 +32,13 @@ std::vector<WithheldRow> decode_withheld(std::string_view bytes) {
                     small(5)});
   }
   return rows;
+}
+
+std::string pattern_of_siblings(std::string_view path) {
+  const std::string_view parent = ancestor_of(path, 1);
+  const std::size_t dot = path.rfind('.');
+  if (split_level(parent).rest.empty() || dot == path.npos || dot <= parent.size() + 1) return "";
+  return std::format("{}/*{}", parent, path.substr(dot));
 }
 
 }  // namespace gpl::artifact

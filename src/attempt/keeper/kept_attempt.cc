@@ -64,14 +64,13 @@ void KeptAttempt::report_reads(const std::vector<const Placeholders::Row*>& rows
   const JobSpec& spec = order().description.spec;
   for (const Placeholders::Row* row : rows) {
     const bool is_file = row->kind == Placeholders::Row::Kind::file;
-    const std::string what = (is_file ? "read " : "listed ") + in_quotes(relative_path(row->path)) +
-                             ", which was not sent. " + format_remedies(*row);
+    const std::string what = (is_file ? "read " : "listed ") + format_unsent(*row);
     if (*spec.is_session || spec.terminal) {
       warn("a program has " + what);
       if (running()) placeholders_->abandon(*row);
     } else if (!std::exchange(has_read_withheld_, true)) {
       tell_user("the job was stopped, because it " + what);
-      abort(Exited{125, remedy_path(*row)});
+      abort(Exited{125, placeholders_->pattern_for(*row)});
     }
   }
 }
@@ -82,9 +81,9 @@ void KeptAttempt::explain_failure() {
   if (exited == nullptr || exited->code == 0 || has_read_withheld_) return;
   std::vector<std::string> hints;
   if (const Placeholders::Row* row = placeholders_ ? placeholders_->incomplete() : nullptr)
-    hints.push_back("the job saw only some of the names in " + in_quotes(relative_path(row->path)) +
-                    ", which was not sent. " + format_remedies(*row));
-  if (has_user_namespace() && !*order().description.requirement.same_path)
+    hints.push_back("the job saw only some of the names in " + format_unsent(*row));
+  if (const Requirement& needs = order().description.requirement;
+      has_user_namespace() && !*needs.same_path && !*needs.no_same_path)
     hints.emplace_back(
         "the job ran in a user namespace, in which sudo and 'rsync -a' fail. If that is the cause, "
         "pass --no-same-path");
@@ -182,9 +181,8 @@ std::optional<Outcome> KeptAttempt::take_outcome() {
 
 Result<posix::Fd> KeptAttempt::open_input() {
   if (const Placeholders::Row* row = placeholders_ ? placeholders_->unwatched() : nullptr)
-    return Error{Code::unsupported, site().offer.name + " cannot tell whether the job reads " +
-                                        in_quotes(relative_path(row->path)) +
-                                        ", which was not sent. " + format_remedies(*row)};
+    return Error{Code::unsupported,
+                 site().offer.name + " cannot tell whether the job reads " + format_unsent(*row)};
   if (placeholders_) placeholders_->begin();
   if (has_caller_socket(order().description.spec))
     return listen_on_actor_socket(folder().descriptor(), folder().path());
@@ -265,8 +263,9 @@ void KeptAttempt::carry(Moment now) {
   // The reason for a kill comes last, after the output of the job.
   if (!limits().is_enforced)
     for (const std::string& notice : take_limit_notices()) tell_user(notice);
-  if (placeholders_ && running() && pid() != 0)
-    report_reads(placeholders_->check(posix::parent_of(pid()).value_or(0)));
+  // A command that is itself withheld waits in its exec, before its process is reported.
+  if (placeholders_ && running())
+    report_reads(placeholders_->check(pid() != 0 ? std::optional(pid()) : std::nullopt));
   carry_output(now);
   carry_input(now);
   carry_execs();

@@ -93,7 +93,10 @@ bool Placeholders::create(const Row& row, const std::string& path) {
   if (!parent.valid()) return errno == ENOENT || errno == ENOTDIR || errno == ELOOP;
   const std::string name(base_name(path));
   if (struct stat old{}; ::fstatat(parent.get(), name.c_str(), &old, AT_SYMLINK_NOFOLLOW) == 0) {
-    if (!artifact::is_placeholder(old) && !(S_ISLNK(old.st_mode) && row.link > 0)) return true;
+    // A directory of which a part was sent still has to be watched.
+    if (!artifact::is_placeholder(old) && !(S_ISLNK(old.st_mode) && row.link > 0) &&
+        !(S_ISDIR(old.st_mode) && row.kind == Row::Kind::sample))
+      return true;
     if (!S_ISDIR(old.st_mode)) ::unlinkat(parent.get(), name.c_str(), 0);
   }
   Item item{&row, path, {}};
@@ -156,7 +159,8 @@ void Placeholders::begin() {
 }
 
 /// Returns false if the writer would keep some of the content.
-bool Placeholders::admit_writer(Item& item, pid_t guard) {
+bool Placeholders::admit_writer(Item& item, pid_t command) {
+  const pid_t guard = command > 0 ? posix::parent_of(command).value_or(0) : 0;
   std::vector<int> flags;
   // The signal may arrive before the writer has gone to sleep.
   for (int tries = 0; guard > 0 && flags.empty() && tries < 3; ++tries) {
@@ -202,7 +206,7 @@ bool Placeholders::was_read(Item& item) {
   return false;
 }
 
-std::vector<const Placeholders::Row*> Placeholders::check(pid_t guard) {
+std::vector<const Placeholders::Row*> Placeholders::check(std::optional<pid_t> command) {
   const bool has_signal =
       std::exchange(signals_seen_, site_.placeholder_signals) != site_.placeholder_signals;
   std::vector<const Row*> read;
@@ -210,9 +214,11 @@ std::vector<const Placeholders::Row*> Placeholders::check(pid_t guard) {
     const posix::WaitingOpen open = has_signal && item.state == State::blocked
                                         ? posix::waiting_open(item.file.get())
                                         : posix::WaitingOpen::none;
-    if (open == posix::WaitingOpen::for_reading ||
-        (open == posix::WaitingOpen::for_writing && !admit_writer(item, guard)) ||
-        (item.state == State::watched && was_read(item)))
+    if (open == posix::WaitingOpen::for_writing && !command)
+      signals_seen_ = site_.placeholder_signals - 1;  // The next call looks again.
+    else if (open == posix::WaitingOpen::for_reading ||
+             (open == posix::WaitingOpen::for_writing && !admit_writer(item, *command)) ||
+             (item.state == State::watched && was_read(item)))
       read.push_back(item.row);
   }
   are_intact_ = are_intact_ && read.empty();
@@ -240,7 +246,9 @@ bool Placeholders::was_used(Item& item) {
   const bool is_named = ::fstatat(work_.get(), item.path.c_str(), &named, AT_SYMLINK_NOFOLLOW) == 0;
   const bool is_in_place = is_named && named.st_ino == own.st_ino;
   const bool is_moved = own.st_nlink != (is_in_place ? 1U : 0U);
-  if (is_in_place && !is_moved && !item.is_open && artifact::is_placeholder(own)) return false;
+  const bool has_new_mode = is_in_place && (own.st_mode & 0777U) != (0600U | row.mode);
+  if (is_in_place && !is_moved && !has_new_mode && !item.is_open && artifact::is_placeholder(own))
+    return false;
   are_intact_ = false;
   // A program that replaces a file may copy its mode.
   if (is_named && !is_in_place && S_ISREG(named.st_mode) && artifact::is_placeholder(named))
@@ -249,7 +257,7 @@ bool Placeholders::was_used(Item& item) {
   const bool has_grown = std::cmp_greater(own.st_size, row.size_bytes);
   ::fchmod(file, (own.st_mode & 0777U) | (is_marked ? S_ISVTX : 0U));
   if (!is_marked) return false;
-  if (is_moved || (item.is_open && !item.is_appending && !has_grown)) return true;
+  if (is_moved || has_new_mode || (item.is_open && !item.is_appending && !has_grown)) return true;
   return is_in_place && has_grown && !keep_appended(work_.get(), item.path, file, row.size_bytes);
 }
 
@@ -263,14 +271,22 @@ std::vector<const Placeholders::Row*> Placeholders::finish() {
   return read;
 }
 
-std::string remedy_path(const artifact::WithheldRow& row) {
-  return relative_path(ancestor_of(row.path, row.remedy_level));
+std::string Placeholders::pattern_for(const Row& row) const {
+  const std::string_view path = ancestor_of(row.path, row.remedy_level);
+  // Hiding a directory that is sent would hide the job's code too. Its row, if any, has no mode.
+  const bool is_whole = std::ranges::any_of(
+      rows_, [&](const Row& each) { return each.path == path && each.mode != 0; });
+  const std::string siblings = is_whole ? "" : artifact::pattern_of_siblings(row.path);
+  return relative_path(siblings.empty() || row.link > 0 ? path : siblings);
 }
 
-std::string format_remedies(const artifact::WithheldRow& row) {
-  const std::string path = remedy_path(row);
-  return std::format("To send it, pass --data {}. To hide it from the job, list it in .gplignore",
-                     printable(shell_words({(path.starts_with('-') ? "./" : "") + path})));
+std::string format_unsent(const artifact::WithheldRow& row) {
+  const std::string path = relative_path(ancestor_of(row.path, row.remedy_level));
+  return std::format(
+      "'{}', which was not sent. To send it, pass --data {}. To hide it from the job, list it in "
+      ".gplignore",
+      printable(relative_path(row.path)),
+      printable(shell_words({(path.starts_with('-') ? "./" : "") + path})));
 }
 
 }  // namespace gpl::attempt

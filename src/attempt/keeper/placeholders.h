@@ -45,13 +45,15 @@ class Placeholders {
   const Row* incomplete() const;
   /// Forgets what happened before an attempt.
   void begin();
-  /// Lets waiting writers go on, and returns the rows that were read since the last call. `guard`
-  /// is the ancestor of the attempt's processes. A reader waits until `abandon` or its death.
-  std::vector<const Row*> check(pid_t guard);
+  /// Returns the rows that were read since the last call. A reader waits until `abandon` or its
+  /// death. Writers go on once the attempt's first process, `command`, is known.
+  std::vector<const Row*> check(std::optional<pid_t> command);
+  /// What a line of .gplignore should send or hide, in the relative form: a path, or DIR/*.SUFFIX.
+  std::string pattern_for(const Row& row) const;
   /// Lets the reader of a row go on, with an empty file.
   void abandon(const Row& row);
   /// Call this once no process is left. Turns what was written into ordinary files, and returns the
-  /// rows that were read, renamed or linked.
+  /// rows that were read, renamed, linked or given another mode.
   std::vector<const Row*> finish();
   /// After `finish`: whether another attempt can use them.
   bool are_intact() const { return are_intact_; }
@@ -70,7 +72,7 @@ class Placeholders {
 
   bool create(const Row& row, const std::string& path);
   bool watch(Item& item);
-  bool admit_writer(Item& item, pid_t guard);
+  bool admit_writer(Item& item, pid_t command);
   bool was_read(Item& item);
   bool was_used(Item& item);
   void settle(Item& item);
@@ -84,9 +86,7 @@ class Placeholders {
   bool are_intact_ = true;
 };
 
-/// The path that the user should send or hide, in the relative form.
-std::string remedy_path(const artifact::WithheldRow& row);
-/// Names both remedies.
-std::string format_remedies(const artifact::WithheldRow& row);
+/// Names the row and both remedies.
+std::string format_unsent(const artifact::WithheldRow& row);
 
 }  // namespace gpl::attempt

@@ -108,8 +108,8 @@ bool has_build_for(const PythonEnvironment& environment, AcceleratorKind kind) {
   });
 }
 
-Result<artifact::Selection> select_project(const SubmissionRequest& request, artifact::GitCopy* git,
-                                           const Voice& voice) {
+Result<artifact::Selection> select_project(const SubmissionRequest& request,
+                                           artifact::GitCopy* git) {
   std::vector<std::string> never = request.unstaged;
   const auto exclude = [&](const std::string& path) {
     if (path.starts_with('/') && !path_inside(path, request.source))
@@ -122,7 +122,7 @@ Result<artifact::Selection> select_project(const SubmissionRequest& request, art
   std::function<std::vector<std::string>()> changed;
   if (git != nullptr) changed = [git] { return git->changed_paths(); };
   Result<artifact::Selection> selection =
-      select_files(request.job.spec, request.source, request.listing, voice, never, changed);
+      select_files(request.job.spec, request.source, request.listing, never, changed);
   if (!selection.ok() || !request.python) return selection;
   JobSpec spec = request.job.spec;
   for (const std::string& path : built_in_place(selection.value()))
@@ -130,12 +130,12 @@ Result<artifact::Selection> select_project(const SubmissionRequest& request, art
       if (!is_above(path) && path_inside(source, request.source + "/" + path))
         spec.stage.push_back(path);
   if (spec.stage == request.job.spec.stage) return selection;
-  return select_files(spec, request.source, nullptr, voice, never, changed);
+  return select_files(spec, request.source, nullptr, never, changed);
 }
 
 Result<artifact::Selection> select_with_python(const SubmissionRequest& request,
                                                artifact::GitCopy* git, const Voice& voice) {
-  Result<artifact::Selection> selection = select_project(request, git, voice);
+  Result<artifact::Selection> selection = select_project(request, git);
   if (!selection.ok()) return selection;
   add_project_packages(selection.value(), request, voice);
   add_output_directories(selection.value(), request.job, request.source);

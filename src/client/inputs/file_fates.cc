@@ -52,6 +52,10 @@ class FateFinder {
         if (!path.empty() && path.size() <= artifact::max_path_bytes)
           named_.insert(staged_path_of(request.source, path));
     // These reach the job in another way.
+    for (const std::string& path : job_.spec.stage)
+      elsewhere_.insert(staged_path_of(request.source, path));
+    for (const DataWish& wish : request.data) elsewhere_.insert(wish.name);
+    for (const auto& input : *job_.spec.inputs) elsewhere_.insert(input.name);
     if (request.python)
       for (const std::string& path : request.python->sources)
         elsewhere_.insert(stored_path_at(request.source, path));
@@ -65,6 +69,7 @@ class FateFinder {
       if (ignored_[i].kind != Ignored::Kind::hidden) add_top(i);
     for (const artifact::Entry& entry : selection_.entries) staged_.take(1, entry.disk_bytes);
     send_ignored();
+    for (UnsentPath& top : tops_) prune(top);
     withhold(0, 0);
     std::map<std::string, bool> links;  // and whether each is the user's own
     for (const std::string& path : links_) links[path] = true;
@@ -96,6 +101,11 @@ class FateFinder {
     return row.verdict(each.path.substr(row.path.size()) + more, each.is_folder);
   }
 
+  /// Whether a `!` pattern has exactly this name.
+  bool is_included_by_name(const UnsentPath& each) const {
+    return verdict_on(each) == true && verdict_on(each, "\x01") != true;
+  }
+
   bool is_selected(const std::string& path) const {
     return std::ranges::binary_search(selection_.entries, path, {}, &artifact::Entry::path);
   }
@@ -109,9 +119,10 @@ class FateFinder {
   bool is_open(UnsentPath& each) {
     if (each.fate != Fate::open) return false;
     const auto& checkpoint = job_.checkpoint;
-    if (!each.is_folder && !is_following_ && is_selected(each.path))
+    if (elsewhere_.contains(each.path) ||
+        (!each.is_folder && !is_following_ && is_selected(each.path)))
       each.fate = Fate::sent;
-    else if (verdict_on(each) == false || elsewhere_.contains(each.path) ||
+    else if (verdict_on(each) == false ||
              (each.is_folder && is_environment_directory(each.source)) ||
              (is_cache(each.source, each.is_folder) && !leads_to_named(each.path)) ||
              (checkpoint && checkpoint->folder != "." &&
@@ -122,7 +133,7 @@ class FateFinder {
   }
 
   void send(UnsentPath& each) {
-    if (!each.is_folder) each.fate = Fate::sent;
+    each.fate = Fate::sent;
     if (each.entry->type == artifact::EntryType::symlink) links_.insert(each.path);
     sent_.entries.push_back(*each.entry);
     sent_.entries.back().path = each.source.substr(1);
@@ -136,9 +147,7 @@ class FateFinder {
         !(may_be_result && file.examine() && rules_.delivered().contains(*file.entry)))
       return others.push_back(&file);
     if (!is_open(file) || file.is_placeholder) return;
-    // A pattern that would match other names too says nothing about a credential.
-    const bool is_allowed = verdict_on(file) == true && verdict_on(file, "\x01") != true;
-    if ((is_allowed || !rules_.is_secret(file.source, *file.entry)) &&
+    if ((is_included_by_name(file) || !rules_.is_secret(file.source, *file.entry)) &&
         (wish == Wish::included || staged_.take(1, file.entry->disk_bytes)))
       send(file);
   }
@@ -167,6 +176,30 @@ class FateFinder {
       if (each.is_listed || is_needed)
         is_whole = scan(child, wish, may_be_result, names, others) && is_whole;
     return is_whole;
+  }
+
+  /// Settles the directories that have nothing left to withhold.
+  void prune(UnsentPath& each) {
+    if (each.fate != Fate::open || !each.is_listed) return;
+    for (UnsentPath& child : each.children) prune(child);
+    if (std::ranges::contains(each.children, Fate::open, &UnsentPath::fate)) return;
+    if (rules_.had_stale_file(each.path) &&
+        !std::ranges::contains(each.children, Fate::sent, &UnsentPath::fate))
+      each.fate = Fate::absent;
+    else
+      send(each);
+  }
+
+  /// Like `is_open`, but first follows the user's answer for a path that git does not ignore.
+  bool is_withheld(UnsentPath& each) {
+    if (!is_following_ && !is_home_ && ignored_[each.top].kind == Ignored::Kind::unlisted &&
+        is_included_by_name(each)) {
+      Allowance names;
+      std::vector<UnsentPath*> none;
+      scan(each, Wish::included, false, names, none);
+      prune(each);
+    }
+    return is_open(each);
   }
 
   void send_ignored() {
@@ -226,33 +259,51 @@ class FateFinder {
               : WithheldRow::Kind::excerpt;
     }
     for (UnsentPath* child : children) {
-      if (!is_open(*child) || rows_.size() == artifact::max_withheld_rows) continue;
+      if (!is_withheld(*child) || rows_.size() == artifact::max_withheld_rows) continue;
       add_row(*child, link, child->is_folder ? 0 : 1);
       inner_left_ -= std::min<std::size_t>(inner_left_, 1);
       if (child->is_folder) next.push_back(child);
     }
   }
 
-  /// Goes through the tops from `first` on, level by level and small directories first.
-  void withhold(std::size_t first, std::uint32_t link, bool shows_names = true) {
-    std::vector<UnsentPath*> level;
-    std::map<std::string_view, int> siblings;
+  /// Adds the rows for the tops from `first` on, and returns those tops.
+  std::vector<UnsentPath*> withhold_tops(std::size_t first, std::uint32_t link) {
+    std::vector<UnsentPath*> tops;
     for (UnsentPath& top : tops_ | std::views::drop(first))
-      if (top.fate == Fate::open) level.push_back(&top);
-    if (level.size() > max_top_placeholders) diversify(level);
-    level.resize(
-        std::min({level.size(), max_top_placeholders, artifact::max_withheld_rows - rows_.size()}));
-    std::erase_if(level, [&](UnsentPath* top) { return !is_open(*top); });
-    for (const UnsentPath* top : level)
-      if (!top->is_folder) ++siblings[ancestor_of(top->path, 1)];
-    for (UnsentPath* top : level) {
+      if (top.fate == Fate::open) tops.push_back(&top);
+    if (tops.size() > max_top_placeholders) diversify(tops);
+    std::size_t room = std::min(max_top_placeholders, artifact::max_withheld_rows - rows_.size());
+    std::map<std::string, int> counts;  // by pattern
+    std::optional<std::string> crowded;
+    std::erase_if(tops, [&](UnsentPath* top) {
+      if (crowded || !is_withheld(*top)) return true;
+      if (room-- == 0) crowded = ancestor_of(top->path, 1);
+      ++counts[artifact::pattern_of_siblings(top->path)];
+      return crowded.has_value();
+    });
+    for (UnsentPath* top : tops) {
       // One answer covers the shards of a data set.
-      const std::string_view parent = ancestor_of(top->path, 1);
-      const bool has_company = !top->is_folder && siblings[parent] > 1 &&
-                               !split_level(parent).rest.empty() &&
+      const std::string pattern = artifact::pattern_of_siblings(top->path);
+      const bool has_company = !top->is_folder && !pattern.empty() && counts[pattern] > 1 &&
                                ignored_[top->top].kind == Ignored::Kind::ignored;
       add_row(*top, link, has_company ? 1 : 0);
+      // git may ignore the whole directory, by a rule that is in no .gitignore.
+      if (UnsentPath parent{std::string(ancestor_of(top->path, 1)),
+                            std::string(ancestor_of(top->source, 1))};
+          link == 0 && !split_level(parent.path).rest.empty() && !is_selected(parent.path) &&
+          parent.examine())
+        send(parent);
     }
+    if (crowded && link == 0 && !split_level(*crowded).rest.empty()) {
+      rows_.push_back({WithheldRow::Kind::excerpt, *crowded});
+      --inner_left_;
+    }
+    return tops;
+  }
+
+  /// Goes through the tops from `first` on, level by level and small directories first.
+  void withhold(std::size_t first, std::uint32_t link, bool shows_names = true) {
+    std::vector<UnsentPath*> level = withhold_tops(first, link);
     std::erase_if(level, [](const UnsentPath* top) { return !top->is_folder; });
     while (!level.empty()) {
       if (shows_names && !is_home_)

@@ -57,8 +57,7 @@ bool is_cache(const std::string& path, bool is_folder) {
 bool CredentialFinder::is_credential(const std::string& path, const artifact::Entry& file) {
   static const std::vector<std::string_view> names = split(
       ".env .env.* *.env .envrc id_rsa id_dsa id_ecdsa id_ed25519 *.p12 *.pfx *.kdbx .netrc "
-      ".pgpass "
-      ".pypirc .npmrc .git-credentials credentials credentials.json client_secret*.json "
+      ".pgpass .pypirc .npmrc .git-credentials credentials credentials.json client_secret*.json "
       "secrets.json secrets.toml secrets.y*ml kaggle.json rclone.conf .s3cfg cluster.key",
       ' ');
   constexpr std::uint64_t max_read_bytes = 16384;

@@ -64,7 +64,7 @@ std::string staged_path_of(const std::string& source, const std::string& path) {
 
 Result<artifact::Selection> select_files(
     const JobSpec& spec, const std::string& source, std::shared_ptr<artifact::GitListing> listing,
-    const Voice& /*voice*/, std::vector<std::string> never,
+    std::vector<std::string> never,
     const std::function<std::vector<std::string>()>& needed_by_git) {
   if (spec.staging == StagingMode::none) return artifact::Selection();
   artifact::SelectionOptions options;

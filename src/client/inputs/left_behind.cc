@@ -11,10 +11,12 @@
 #include <format>
 
 #include "gpl/client/caller_state.h"
+#include "gpl/client/delivered_files.h"
 #include "gpl/client/job_choice.h"
 #include "gpl/client/job_log.h"
 #include "gpl/client/project_layout.h"
 #include "gpl/client/python_hints.h"
+#include "gpl/core/command_line.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/error.h"
@@ -37,13 +39,25 @@ bool names_ended_attempt(std::string_view words, const std::string& source) {
   });
 }
 
-/// `path` is relative to `source`, and may climb.
+/// Whether only --data can send the path, because a line in .gplignore cannot.
+bool needs_data_option(const std::string& source, const std::string& path) {
+  std::error_code missing;
+  if (is_home_or_root(source) || std::filesystem::is_symlink(source + "/" + path, missing))
+    return true;
+  DeliveredFiles delivered;
+  for (std::string_view at = path; !at.empty(); at = ancestor_of(at, 1))
+    if (delivered.is_task_directory(source + "/" + std::string(at))) return true;
+  return false;
+}
+
+/// `path` is relative to `source`, and may climb. It may end in *.SUFFIX.
 Status record_answer(const std::string& source, const std::string& path, bool sends) {
   const auto [level, rest] = split_level(path);
   const std::string file = std::string(ancestor_of(source, level)) + "/.gplignore";
   std::string pattern = sends ? "!/" : "/";
   for (const char c : rest)
     pattern += std::string_view("*?[\\ ").contains(c) ? std::string{'\\', c} : std::string{c};
+  if (base_name(path).starts_with("*.")) pattern.erase(pattern.rfind('/') + 1, 1);
   const std::string old = posix::read_file_at(AT_FDCWD, file, std::size_t{64} << 20U).value_or("");
   std::string lines = (old.empty() || old.ends_with('\n') ? "" : "\n") + pattern + "\n";
   if (std::error_code gone; sends && std::filesystem::is_directory(source + "/" + path, gone))
@@ -64,30 +78,29 @@ void offer_to_start_again(const Outcome& outcome, const std::string& source, con
   const std::string& path = *exited->withheld;
   const std::string stored = stored_path(path);
   std::error_code missing;
-  const auto type = std::filesystem::symlink_status(source + "/" + path, missing).type();
-  if (!lies_in_a_folder(stored) || path.contains('\n') || missing ||
+  const std::string place(ancestor_of(path, base_name(path).starts_with("*.") ? 1 : 0));
+  if (!lies_in_a_folder(stored) || path.contains('\n') ||
+      !exists(std::filesystem::symlink_status(source + "/" + place, missing)) ||
       split_level(stored).level > find_project_levels(source))
     return;
   (void)posix::write_all(
       STDERR_FILENO,
-      std::format("gpl: send {} to jobs, hide it from them, or quit? [s/h/Q] ", in_quotes(path)));
+      std::format("gpl: send '{}' to jobs, hide it from them, or quit? [s/h/Q] ", printable(path)));
   std::array<char, 256> typed{};
   if (std::fgets(typed.data(), typed.size(), stdin) == nullptr) return;
   const std::string answer = to_lower(trimmed(typed.data()));
   const bool sends = has_word("s send y yes", answer);
   if (!sends && !has_word("h hide", answer)) return;
-  // .gplignore has no say outside the project, and would make a home directory a source of files.
-  const bool is_once =
-      sends && (type == std::filesystem::file_type::symlink || is_home_or_root(source));
+  const bool is_once = sends && needs_data_option(source, place);
   if (const Status recorded = is_once ? success() : record_answer(source, path, sends);
       !recorded.ok())
     return voice.complain(recorded.error().message);
-  voice.say(is_once ? "starting again. Next time, pass --data " + shell_words({path})
+  voice.say(is_once ? "starting again. Next time, pass --data " + shell_words({place})
                     : "recorded that in .gplignore. Starting again");
   std::vector<std::string> words = posix::process_arguments(::getpid()).value_or({});
   const auto command = std::ranges::find(words, "run");
   if (command == words.end()) return;
-  if (is_once) words.insert(command + 1, "--data=./" + path);
+  if (is_once) words.insert(command + 1, "--data=./" + place);
   std::vector<char*> arguments;
   for (std::string& word : words) arguments.push_back(word.data());
   arguments.push_back(nullptr);
@@ -123,8 +136,8 @@ void say_left_behind(Session& session, JobId id, const Voice& voice) {
   else if (names_ended_attempt(words, spec.folder))
     voice.say(
         "the job used the directory of an earlier job, whose path a program has stored. Remove "
-        "that "
-        "path from the program's files, and pass --same-path to give every job the project's path");
+        "that path from the program's files, and pass --same-path to give every job the project's "
+        "path");
 }
 
 }  // namespace gpl::client

@@ -8,10 +8,14 @@
 #include "gpl/artifact/path_search.h"
 #include "gpl/client/project_layout.h"
 #include "gpl/client/project_notes.h"
+#include "gpl/client/upload_check.h"
 #include "gpl/core/bytes.h"
+#include "gpl/core/command_line.h"
 #include "gpl/core/grid.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/short_list.h"
+#include "gpl/core/text.h"
+#include "gpl/probe/elf_file.h"
 
 namespace gpl::client {
 namespace {
@@ -68,6 +72,16 @@ class PathUsers {
     write_note(request_.source, subject, text);
   }
 
+  /// Looks for a program that the command names, and that loads libraries from the project's path.
+  bool search_programs(const std::vector<artifact::Entry>& entries) {
+    const std::string command = joined(request_.job.spec.command, "\n");
+    for (const artifact::Entry& entry : entries)
+      if (entry.type == artifact::EntryType::file && (entry.mode & 0100U) != 0 &&
+          command.contains(base_name(entry.path)))
+        add(entry.path, find_in(joined(probe::ElfFile(source_of(entry)).search_paths(), ":")));
+    return !users_.empty();
+  }
+
   /// Returns "" if nothing contains the path.
   std::string format_users() const {
     constexpr std::size_t max_named = 3;
@@ -83,6 +97,10 @@ class PathUsers {
     return path.starts_with(".gpl/") || path.ends_with(".gitmodules") ||
            path.find(".git/") != std::string::npos ||
            path.find("__pycache__/") != std::string::npos;
+  }
+
+  std::string source_of(const artifact::Entry& entry) const {
+    return entry.source.empty() ? request_.source + "/" + entry.path : entry.source;
   }
 
   std::uint64_t find_in(std::string_view text) const {
@@ -116,7 +134,7 @@ class PathUsers {
       read_bytes_ += cost;
       bool is_postponed = false;
       artifact::search_file(
-          entry.source.empty() ? request_.source + "/" + entry.path : entry.source,
+          source_of(entry),
           [&](std::string_view piece) {
             return ((finding |= find_in(piece)) & names_project) != 0;
           },
@@ -145,18 +163,53 @@ class PathUsers {
   int unpacked_archives_ = 0;
 };
 
+/// The shell's $PWD may lead to the project through a link, which no other machine has.
+void use_real_path(JobSpec& spec, const std::string& source) {
+  const char* shown = std::getenv("PWD");
+  std::string_view alias = shown != nullptr ? shown : "";
+  std::string_view real = source;
+  std::error_code missing;
+  if (alias == real || !alias.starts_with('/') ||
+      !std::filesystem::equivalent(alias, real, missing))
+    return;
+  for (std::size_t level = project_levels(spec);
+       level > 0 &&
+       std::filesystem::equivalent(ancestor_of(alias, 1), ancestor_of(real, 1), missing);
+       --level) {
+    alias = ancestor_of(alias, 1);
+    real = ancestor_of(real, 1);
+  }
+  const auto replace = [&](std::string& text) {
+    for (std::size_t at = 0; (at = text.find(alias, at)) != text.npos; ++at)
+      // The real path may end with the other one, as /nfs/home does with /home.
+      if ((at == 0 || std::string_view(" \t\n=:,'\"<>").contains(text[at - 1])) &&
+          artifact::mentions_path(std::string_view(text).substr(at, alias.size() + 2), alias)) {
+        text.replace(at, alias.size(), real);
+        at += real.size() - 1;
+      }
+  };
+  std::ranges::for_each(spec.command, replace);
+  for (EnvironmentVariable& variable : spec.env) replace(variable.value);
+}
+
 }  // namespace
 
-void notice_project_path(SubmissionRequest& request, const artifact::Selection& selection,
-                         const Voice& /*voice*/) {
+void notice_project_path(SubmissionRequest& request, const artifact::Selection& selection) {
   Boxed<JobLayout>& layout = *request.job.spec.layout;
   const Requirement& needs = request.job.requirement;
-  if (!layout || layout->identity->empty() || request.skips_directory || *needs.same_path ||
-      *needs.no_same_path)
+  if (!layout || request.skips_directory || *needs.no_same_path || is_home_or_root(request.source))
     return;
+  if (*needs.same_path || !layout->identity->empty())
+    use_real_path(request.job.spec, request.source);
+  if (*needs.same_path) return;
   PathUsers users(request);
-  users.search_options();
-  users.search_files(selection.entries);
+  if (reach_of_files(request) <= layout->project_levels &&
+      users.search_programs(selection.entries)) {
+    layout->identity = "none";  // No directory has it, so this machine mounts the copy too.
+  } else if (!layout->identity->empty()) {
+    users.search_options();
+    users.search_files(selection.entries);
+  }
   layout->path_users = users.format_users();
   layout->contains_path = !layout->path_users.empty();
 }

@@ -188,7 +188,7 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
   if (Status taken = submission.take_data(session, voice); !taken.ok())
     return std::move(taken).error();
   if (Status withheld = submission.withhold_files(); !withheld.ok()) return withheld.error();
-  notice_project_path(submission.request_, submission.selection_, voice);
+  notice_project_path(submission.request_, submission.selection_);
   if (Status moved = submission.attach_long_command(); !moved.ok()) return std::move(moved).error();
   if (Status added =
           add_attachments(submission.selection_, submission.request_.attachments, submission.temp_);

@@ -26,7 +26,7 @@ struct UnsentPath {
   bool is_placeholder = false;  ///< of the job that runs gpl
   bool is_listed = false;       ///< `children` are all of them
   enum class Fate : std::uint8_t { open, sent, absent };
-  Fate fate = Fate::open;  ///< for a directory that is sent, its children decide for themselves
+  Fate fate = Fate::open;  ///< a directory is open while anything in it is
   std::vector<UnsentPath> children = {};
 };
 

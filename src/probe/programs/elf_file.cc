@@ -67,8 +67,18 @@ std::string ElfFile::build_id() const {
 
 /// The loader reads segments, so a library need not have sections.
 std::vector<std::string> ElfFile::dependencies() const {
-  constexpr std::size_t segment_bytes = 56, entry_bytes = 16, max_name_bytes = 256;
-  constexpr std::uint64_t load = 1, dynamic = 2, needed = 1, string_table = 5;
+  constexpr std::uint64_t needed = 1;
+  return dynamic_strings({needed});
+}
+
+std::vector<std::string> ElfFile::search_paths() const {
+  constexpr std::uint64_t rpath = 15, runpath = 29;
+  return dynamic_strings({rpath, runpath});
+}
+
+std::vector<std::string> ElfFile::dynamic_strings(std::initializer_list<std::uint64_t> tags) const {
+  constexpr std::size_t segment_bytes = 56, entry_bytes = 16, max_name_bytes = 4096;
+  constexpr std::uint64_t load = 1, dynamic = 2, string_table = 5;
   const std::string segments =
       read(little_endian_at(header_, 32, 8), little_endian_at(header_, 56, 2) * segment_bytes);
   std::string entries;
@@ -89,7 +99,7 @@ std::vector<std::string> ElfFile::dependencies() const {
       strings == values.end() ? offsets.end() : offsets.lower_bound(strings->second);
   std::vector<std::string> names;
   for (const auto& [tag, value] : values) {
-    if (tag != needed || holder == offsets.end()) continue;
+    if (!std::ranges::contains(tags, tag) || holder == offsets.end()) continue;
     const std::string name =
         read(holder->second + (strings->second - holder->first) + value, max_name_bytes);
     names.push_back(name.substr(0, name.find('\0')));
