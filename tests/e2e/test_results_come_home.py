@@ -195,6 +195,8 @@ def test_a_later_job_cannot_write_into_the_copy_of_an_earlier_one(run, peer):
     [attempt] = (path.parent for path in peer.state().glob("attempts/*/files"))
     eventually((attempt / "work").is_file)
     assert "Not a directory" in sh(run, 'mkdir -p "$(cat path)/runs"', code=1)
+    sh(run, "touch $GPL_TASK_ID", "--array", "0-9")  # its tasks pass their copy on
+    eventually(lambda: all((path.parent / "work").is_file() for path in peer.state().glob("attempts/*/files")))
     peer.restart()
     ok(run, "get", "1", "--into", "copy")
 
