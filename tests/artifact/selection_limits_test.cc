@@ -96,7 +96,7 @@ TEST_CASE("a path that is not there, or not in the folder, is refused with its n
   const auto refusal = [&](const std::string& path) {
     const auto selection = select(folder / "r", options({path}));
     REQUIRE_FALSE(selection);
-    CHECK(selection.error().message.find("--stage") == 0);
+    CHECK(selection.error().message.contains(path));
     return selection.error().code;
   };
   CHECK(refusal("none") == gpl::Code::not_found);
@@ -187,7 +187,7 @@ TEST_CASE("too much is refused with the largest folders, unless a path insists")
   CHECK(message.find("'deep/in/data'") < message.find("'small'"));
   CHECK(message.find("'small'") != std::string::npos);
   CHECK(message.find("'deep'") == std::string::npos);
-  CHECK(message.find("--stage .") != std::string::npos);
+  CHECK(message.find("--data .") != std::string::npos);
   chosen.always = {"deep"};
   CHECK(selected(folder.path(), chosen).files == 7);
   chosen.always = {"."};

@@ -108,7 +108,8 @@ TEST_CASE(
   CHECK(taken(folder / "a") == Paths{"b/", "b/x.log"});
   const auto inside = selected(folder / "build/in");
   CHECK(paths(inside) == Paths{"tracked"});
-  CHECK(note(inside, ".").find("ignored by git") != std::string::npos);
+  REQUIRE(inside.ignored.size() == 1);
+  CHECK(inside.ignored.front().path == "other");
 }
 
 TEST_CASE("submodules and nested work trees follow rules of their own") {

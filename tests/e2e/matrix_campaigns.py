@@ -229,14 +229,14 @@ def test_the_option_has_its_effect(site, tmp_path, kind, option):
         cell.end()
 
 
-@pytest.mark.parametrize("same_path", [False, True])
+@pytest.mark.parametrize("option", [None, "same_path", "no_same_path"])
 @pytest.mark.parametrize("kind", KINDS)
-def test_the_job_starts_in_its_subdirectory_of_a_copy(site, tmp_path, kind, same_path):
+def test_the_job_starts_in_its_subdirectory_of_a_copy(site, tmp_path, kind, option):
     cell = Cell(site, kind, None, tmp_path)
     write_files(cell.work.parent, {".gpl.toml": "", "config.yaml": ""})
     try:
-        cell.start(**({"same_path": True} if same_path else {}))
+        cell.start(**({option: True} if option else {}))
         cell.all_see(lambda report: "config.yaml" in report["above"] and "ignored" not in report["files"] and
-                     (report["directory"] == str(cell.work)) == same_path)
+                     (report["directory"] == str(cell.work)) == (option == "same_path"))
     finally:
         cell.end()

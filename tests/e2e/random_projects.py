@@ -72,7 +72,8 @@ class Case:
         return quote(os.path.relpath(f"/{target}", os.path.dirname(f"/{link}")))
 
     def _setup(self):
-        yield "printf '*.bin\\nignored/\\n' > .gitignore; put shared/values.py 'value = 7'; put movable/inner/file moved"
+        yield "printf '*.bin\\nignored/\\n' > .gitignore"
+        yield "put shared/values.py 'value = 7'; put movable/inner/file moved"
         yield from map(self._add_file, self.directories * 2)
         target, link = self.random.choice(self.files), self._new_name()
         text = quote(os.path.normpath(f"{self.top}/{target}"))
@@ -99,6 +100,8 @@ class Case:
             link = self._new_name(self.random.choice(self.directories[:4]))
             yield f"put ../disk/shard outside; ln -s -- {quote(os.path.dirname(self.top))}/disk {quote(link)}"
             self.links.append(f"{link}/shard")
+            if self.has_git:  # git would list its placeholder as a directory. See GIT in gpl-run(1).
+                yield f"echo '*{self.count}' >> .git/info/exclude"
         yield "mkdir empty"
         self.directories.append("empty")
 

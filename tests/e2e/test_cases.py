@@ -79,9 +79,8 @@ def test_a_command_gives_the_bytes_and_the_code_that_it_gives_alone(run, case):
         check_exec(case, argv, done)
 
 
-# What is said beside the check: what is left out, or leads nowhere, is named once.
-SAID = {"S02": ["a is a symbolic link", "b is a symbolic link"], "S03": ["x.sock"], "S04": ["not staged: p "],
-        "S08": ["gone"], "S09": ["../outside/s"]}
+# What is said beside the check: what is left out is named once.
+SAID = {"S03": ["x.sock"], "S04": ["not staged: p "]}
 # The file of case S11 is reported only if a write happens to fall into the moment of its copy.
 GROWING = b"gpl: growing.log was modified while it was being copied\n"
 

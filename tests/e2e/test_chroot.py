@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 from capabilities import needs, require
-from conftest import IS_PORTABLE, lines
+from conftest import IS_PORTABLE
 from processes import besides_queue
 
 pytestmark = needs("chroot")
@@ -80,9 +80,7 @@ def furnished(jail):
 
 def test_it_runs_commands_without_proc(furnished):
     done = furnished("run", "--", "/gpl", "match", ">=2", "--version", "1")
-    assert (done.returncode, done.stdout) == (1, b"false\n")
-    assert len(lines(done.stderr)) == 1
-    assert done.stderr.startswith(b"gpl: the job runs in an empty directory") and b"(/)" in done.stderr
+    assert (done.returncode, done.stdout, done.stderr) == (1, b"false\n", b"")
     done = furnished("run", "--no-stage", "--", "/gpl", "--nonsense")
     assert done.returncode == 2 and b"nonsense" in done.stderr
     done = furnished("run", "--no-stage", "--", "/absent")

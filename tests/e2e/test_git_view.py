@@ -70,9 +70,10 @@ def test_paths_in_a_subdirectory_are_relative_to_it(run, peer, project, where):
         git status -s; git ls-files; git -C e -c a.b=c diff f; (cd e; git status -s .; git rev-parse --show-prefix)
         git show HEAD:./g; git submodule status; git -C lib ls-files; git grep edit; git diff --no-index new a
         git add new; git diff --cached --output=patch; cat patch; git init -q own; touch own/x; git -C own status -s"""
-    done = run("run", *where, "--", "sh", "-c", "echo edit > g; /usr/bin/git diff -- g", cwd=run.work / "d")
+    done = run("run", *where, "--out", "", "--", "sh", "-c", "echo edit > g; /usr/bin/git diff -- g",
+               cwd=run.work / "d")
     assert b"+edit" in done.stdout
-    in_job = ok(run, "run", *where, "--", "sh", "-c", script, cwd=run.work / "d")
+    in_job = ok(run, "run", *where, "--out", "", "--", "sh", "-c", script, cwd=run.work / "d")
     assert in_job == run.bash(f"cd d; {script}", check=True, text=True).stdout.strip()
 
 
@@ -91,7 +92,7 @@ def test_a_job_in_a_subdirectory_can_link_or_wrap_its_git(run, project):
 def test_file_lists_in_a_subdirectory_are_complete_and_current(run, project):
     script = """exec 2>&1; mkdir out; touch $(seq -f out/%g 120); git status -s; git status -s -uall
         mv out/1 out/new; git ls-files -o --exclude-standard; echo edit > ü*; git ls-files -m :/; git ls-files -d .."""
-    in_job = ok(run, "run", "--", "bash", "-c", script, cwd=run.work / "d")
+    in_job = ok(run, "run", "--out", "", "--", "bash", "-c", script, cwd=run.work / "d")
     assert in_job == run.bash(f"cd d; {script}", check=True, text=True).stdout.strip()
 
 

@@ -45,22 +45,11 @@ def gate(place, name):
     return f"until [ -e {place.base}/{name} ]; do sleep 0.02; done"
 
 
-def test_what_was_not_taken_along(either, request):
-    run = either
-    make_git(run.work)
-    run.bash("printf '*.o\\ndata/\\n' > .gitignore; mkdir data; head -c 5000 /dev/zero > data/train.npz")
-    line = ("gpl: data/ was not copied to the job (5 KB, ignored by .gitignore line 2). "
-            "Add it with --stage data, or with --data data to cache it")
-    for code in ("open('data/train.npz')", "import os; open(os.path.abspath('data/train.npz'))", "import os; os.listdir('data')",
-                 "open('data/new', 'w')"):
-        assert line in said(run, "run", "--", "python3", "-c", code, code=1)
-    for words, code in ((["--", "cat", "nowhere/data"], 1), (["--", "echo", "data/train.npz"], 0),
-                        (["--", "sh", "-c", "echo bad data; exit 1"], 1),
-                        *(([way, "data", "--", "sh", "-c", "ls data/train.npz; exit 1"], 1) for way in ("--stage", "--data"))):
-        assert "was not copied" not in said(run, "run", *words, code=code)
-    if request.node.callspec.params["either"] == "worker":
-        said(run, "submit", "--", "cat", "data/train.npz")
-        assert line in said(run, "wait", "last", code=1) and line in said(run, "logs", "last")
+def test_the_log_of_a_submitted_job_names_the_withheld_file(peer, run):
+    run.bash("echo data/ > .gitignore; mkdir data; echo rows > data/train.npz")
+    said(run, "submit", "--", "sh", "-c", "cat data/*")
+    said(run, "wait", "last", code=125)
+    assert "--data data" in said(run, "logs", "last")
 
 
 QUESTIONS = """git rev-parse HEAD; git rev-parse --short HEAD; git describe --dirty; git describe --tags --long --always

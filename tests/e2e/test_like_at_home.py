@@ -34,6 +34,12 @@ def files(sh):
     return dict(entry.split("\t", 1) for entry in sh(f"cd {sh.top}/..; {LIST_FILES}").split("\0") if entry)
 
 
+def without_second_name(flag):
+    """--data DIR/NAME also gives the job NAME, which a listing would show."""
+    path = flag.removeprefix("--data ")
+    return f"{flag}={path}" if "/" in path.removeprefix("./") else flag
+
+
 def compare(execute, seed, where, can_mount=True):
     sh = Shell(execute)
     case, parent = Case(seed, sh.top, names_the_project=where != "--local"), os.path.dirname(sh.top)
@@ -55,8 +61,8 @@ def compare(execute, seed, where, can_mount=True):
         if remedies == ["--no-same-path"]:  # The machine has declined the job.
             assert not can_mount and case.uses_absolute_paths and files(sh) == before
             return
-        assert remedies and not set(remedies) & set(flags), "it has no remedy that works"
-        flags += remedies
+        assert remedies and not set(map(without_second_name, remedies)) & set(flags), "it has no remedy that works"
+        flags += map(without_second_name, remedies)
     # gpl deletes no file that it could not restore.
     kept = {path: before[path] for path in before.keys() & actual.keys() - expected.keys()
             if case.may_be_withheld(path)}

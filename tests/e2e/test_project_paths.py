@@ -1,6 +1,5 @@
 """A job starts in its subdirectory of a copy of the project. The tests submit from project/exp."""
 import json
-import re
 
 import pytest
 from conftest import eventually
@@ -9,7 +8,6 @@ from project_lab import Shell, hinted_flags, job, project_lab
 from pythons import MINOR
 
 everywhere = pytest.mark.parametrize("where", ["", "--local"], ids=["cluster", "local"])
-NOT_SENT = "not sent to the job"
 
 
 @pytest.fixture(scope="module")
@@ -25,21 +23,26 @@ def sh(lab):
     return Shell(lab["laptop"].execute).create()
 
 
+def is_withheld(sh, path, options=""):
+    done = sh.run(job(f"cat {path}", options), check=False)
+    return (done.returncode, done.stdout) == (125, "") and f"read '{path}'" in done.stderr
+
+
 @everywhere
-def test_the_project_has_its_name_its_tracked_files_and_empty_parents(sh, where):
+def test_the_project_has_its_name_its_files_and_empty_parents(sh, where):
     sh("mkdir ../empty; touch ../untracked ../ignored.bin ../../neighbour; ln -s ../config link; put ../config two")
     first = sh.run(job("basename $PWD; cat link; ls ..; ls -A ../..; ls -A ../../.. | wc -l", where))
-    assert first.stdout.split() == ["exp", "two", "config", "empty", "exp", "project", "1"]
+    assert first.stdout.split() == ["exp", "two", "config", "empty", "exp", "ignored.bin", "untracked", "project", "1"]
     assert first.stderr.count("also gets") == 1
     assert "also gets" not in sh.run("cd ../empty; " + job("true", where)).stderr
 
 
 @pytest.mark.parametrize("marker", ["touch .gpl.toml", "put pyproject.toml '[tool.gpl]'"])
 def test_without_git_a_project_file_marks_the_top(sh, marker):
-    sh("rm -rf ../.git; touch ../a.bin")
+    sh("rm -rf ../.git; put ../a.bin ignored")
     assert sh(job("ls ..")) == "exp"
     sh(f"cd ..; {marker}")
-    assert sh(job("test ! -e ../a.bin; cat ../config")) == "one"
+    assert sh(job("cat ../config")) == "one" and is_withheld(sh, "../a.bin")
 
 
 def test_a_home_directory_is_not_a_project(sh):
@@ -50,35 +53,34 @@ def test_a_home_directory_is_not_a_project(sh):
 def test_over_the_budget_only_the_files_that_git_needs_are_sent(sh, excess):
     sh(f"cd ..; put edited old; mkdir bulk; (cd bulk; {excess}); commit; put edited new; touch exp/a.bin")
     view = "git status --porcelain; git diff; cat ../edited"
-    done = sh.run(job(f"test ! -e ../config; touch b.bin; {view}"))
-    assert done.stdout.strip() == sh(view) and "only the current directory" in done.stderr
-    done = sh.run(job("cat ../config", "--stage ../config"))
-    assert done.stdout == "one\n" and "only the current directory" not in done.stderr
+    assert sh(job(f"touch b.bin; {view}")) == sh(view) and is_withheld(sh, "../config")
+    assert sh(job("cat ../config", "--data ../config")) == "one"
+    assert sh("put ../.gplignore '!/config'; " + job("cat ../config")) == "one"
 
 
 @pytest.mark.parametrize("command", [
-    "gpl run --no-project-files -- ls ..",
-    "put ../.gpl.toml 'no_project_files = true'; gpl run -- ls ..",
-    """put job.toml 'no_project_files = true\ncommand = ["ls", ".."]'; gpl run job.toml""",
+    "gpl run --no-project-files -- cat ../config",
+    "put ../.gpl.toml 'no_project_files = true'; gpl run -- cat ../config",
+    """put job.toml 'no_project_files = true\ncommand = ["cat", "../config"]'; gpl run job.toml""",
     "cp -a $XDG_CONFIG_HOME ../../config; XDG_CONFIG_HOME=$(realpath ../../config)\n"
-    "put $XDG_CONFIG_HOME/gpl/gpl.toml 'no_project_files = true'; gpl run -- ls ..",
+    "put $XDG_CONFIG_HOME/gpl/gpl.toml 'no_project_files = true'; gpl run -- cat ../config",
 ], ids=["flag", "project file", "job file", "gpl.toml"])
 def test_the_other_files_can_be_turned_off(sh, command):
-    assert sh(command) == "exp"
+    assert hinted_flags(sh.run(command, check=False).stderr) == ["--data ../config"]
 
 
 def test_ignore_files_above_and_git_filters_withhold_files(sh):
     sh.write({"../.gitattributes": "keys filter=git-crypt\nmodel filter=lfs\nnotes filter=nbstripout"})
-    sh("cd ..; put .gplignore private; touch private exp/private keys model notes; commit")
-    done = sh.run(job("ls; ls .."))
-    assert done.stdout.split() == ["input", "config", "exp", "model", "notes"]
-    assert "private" not in done.stderr
-    assert any("keys" in line and "decrypt" in line for line in done.stderr.splitlines())
+    sh("cd ..; put .gplignore private; touch private exp/private\n"
+       "for f in keys model notes; do put $f $f; done; commit")
+    assert sh(job("ls; ls ..; cat ../model ../notes")).split() == \
+        "input config exp keys model notes model notes".split()
+    assert is_withheld(sh, "../keys")
 
 
-def test_the_other_files_cause_no_overlay_or_user_namespace(sh):
+def test_the_other_files_cause_no_overlay(sh):
     sh("cd ..; touch $(seq 300); truncate -s 9M large; commit")
-    view = "test -e ../large; readlink /proc/self/ns/user; stat -c %d ."
+    view = "test -e ../large; stat -c %d ."
     assert sh(job(view, "--on user")) == sh(view)
 
 
@@ -117,7 +119,8 @@ def test_a_linked_data_set_arrives_with_the_targets_of_its_links(sh, option, pat
 @everywhere
 def test_a_job_from_an_empty_directory_keeps_what_it_writes_above(lab, where):
     sh = Shell(lab["laptop"].execute)
-    sh(job("echo kept > ../x", where))
+    done = sh.run(job("echo kept > ../x", where), check=False)
+    assert done.returncode == 125 and "left out ../x" in done.stderr
     assert [file["path"] for file in json.loads(sh(f"gpl ls {where} --json last"))["files"]] == ["../x"]
     assert sh(f"gpl get -q {where} last ../x; cat ../x") == "kept"
 
@@ -171,7 +174,7 @@ def test_a_job_uses_a_file_that_another_wrote_above(sh):
 def test_a_checkpoint_above_is_restored(sh, path):
     sh("put ../ckpt/old.bin old")
     sh(job("echo step >> ../ckpt/steps; test $(wc -l < ../ckpt/steps) -gt 1",
-           f"--on user --retries 1 --checkpoint {path}"))
+           f"--on user --retries 1 --out '' --checkpoint {path}"))
     sh.finish("gpl rerun --resume --on restricted last")
     assert sh("gpl get -q last; wc -l < ../ckpt/steps; find .. -name '.gpl-*'") == "3"
 
@@ -187,30 +190,15 @@ def test_a_package_of_the_project_is_imported_from_its_place_in_the_copy(sh, env
     assert sh(f"gpl run --environment {environment} -- python3 -c '{code}'") == "../src/untracked.py"
 
 
-@everywhere
-def test_one_line_names_what_stays_behind_until_that_changes(sh, where):
-    sh.write({"../.gitignore": "*.bin\n.env\n__pycache__\n.venv\n.pytest_cache", "my meta.bin": "a", "../.env": "b",
-              "../notes": "c", "__pycache__/a.pyc": "", "../.venv/pyvenv.cfg": "", "../.pytest_cache/v": ""})
-    [line] = [line for line in sh.run(job("true", where)).stderr.splitlines() if NOT_SENT in line]
-    flags = hinted_flags(line)
-    assert sorted(flags) == ["--stage 'my meta.bin'", "--stage ../.env", "--stage ../notes"]
-    assert NOT_SENT not in sh.run(job("true", where)).stderr
-    command = job("cat my* ../.env ../notes", " ".join([where, *flags]))
-    done = sh.run(command)
-    assert done.stdout == "a\nb\nc\n" and NOT_SENT not in done.stderr
-    assert hinted_flags(sh.run(f"put new.bin d; {command}").stderr) == ["--stage new.bin"]
-
-
 @pytest.mark.parametrize("path, given", [
-    ("../data/a.bin", ""), ("../data/a.bin", "--data ../data"), ("../data/a.bin", "--stage ../data/b.bin"),
-    ("../notes", ""), ("../config", "--no-project-files")])
-def test_the_hint_after_a_failure_works_and_repeats_no_flag(sh, path, given):
-    sh("put ../data/a.bin one; put ../data/b.bin other; put ../notes one; " + job("true", given))
-    failed = sh.run(job(f"cat {path}", given), check=False)
-    flags = hinted_flags(failed.stderr)
-    assert failed.returncode == 1 and flags, failed.stderr
-    assert not given.startswith(("--stage", "--data")) or not re.search(f"{given}(?![=/])", failed.stderr)
-    assert sh(job(f"cat {path}", " ".join([given, *flags]))) == "one"
+    ("../data/a.bin", ""), ("../data/a.bin", "--data ../data/b.bin"), ("my größe.bin", ""), ("../a=b:c.bin", ""),
+    ("../config", "--no-project-files")])
+def test_the_remedy_works_and_repeats_no_flag(sh, path, given):
+    sh(f"put ../data/b.bin other; put '{path}' one")
+    failed = sh.run(job(f"cat '{path}'", given), check=False)
+    [flag] = hinted_flags(failed.stderr)
+    assert failed.returncode == 125 and f"read '{path}'" in failed.stderr and flag != given
+    assert sh(job(f"cat '{path}'", f"{given} {flag}")) == "one"
 
 
 def test_an_empty_directory_still_exists_for_jobs_once_it_has_their_results(sh):
@@ -235,18 +223,14 @@ def test_a_module_of_a_parent_directory_finds_the_files_beside_it_in_a_call(sh):
 
 def test_a_package_at_the_top_brings_no_decrypted_file_from_a_large_project(sh):
     sh("cd ..; put secret plain; put .gitattributes 'secret filter=crypt'; head -c 101M /dev/zero > large; commit")
-    assert sh(job("test ! -e ../secret; cat ../config", "--local --env PYTHONPATH=..")) == "one"
+    assert sh(job("cat ../config", "--env PYTHONPATH=..")) == "one"
+    assert is_withheld(sh, "../secret", "--env PYTHONPATH=..")
 
 
 @pytest.mark.parametrize("directives", ["-o ../logs/out", "--chdir=.. -o logs/out"])
 def test_directives_reach_the_copy_on_a_machine_without_the_project(sh, directives):
     sh.write({"a.sbatch": f"#!/bin/sh\n#SBATCH {directives}\necho logged"})
     assert sh("gpl run a.sbatch >&2; gpl get last; cat ../logs/out") == "logged"
-
-
-def test_a_path_through_a_link_to_the_project_gets_its_own_warning(sh):
-    said = sh.run("ln -s project ../../link; cd ../../link/exp; gpl run -- echo $PWD").stderr
-    assert f"or the real path {sh.top}" in said and not hinted_flags(said)
 
 
 def test_a_notification_has_the_same_path_too(sh):

@@ -28,7 +28,7 @@ OPTIONS = {
     "launcher": "mpirun | --nodes 2 --ranks-per-node 3", "start-timeout": "1m | --nodes 2 --launcher torchrun",
     "out": "new | --out old", "stage": "rows.csv", "data": "/etc/passwd", "worker-data": "/usr=link",
     "checkpoint": "b | --checkpoint a --checkpoint-every 1m", "checkpoint-every": "1m | --checkpoint a",
-    "no-git": "", "no-stage": "", "no-project-files": "", "same-path": "", "needs": "sh",
+    "no-git": "", "no-stage": "", "no-project-files": "", "same-path": "", "no-same-path": "", "needs": "sh",
 }
 
 
@@ -53,7 +53,8 @@ def unpack(stream):
     if 0x90 <= tag <= 0x9f or tag == 0xdc:
         return [unpack(stream) for _ in range(integer(2) if tag == 0xdc else tag - 0x90)]
     if 0xc4 <= tag <= 0xc6:
-        return stream.read(integer(1 << tag - 0xc4))
+        # The identity of a directory ends with the times of the boot and of its examination.
+        return re.sub(rb"(\n\d{10}){2}$", b"", stream.read(integer(1 << tag - 0xc4)))
     if 0xcc <= tag <= 0xcf:
         return integer(1 << tag - 0xcc)
     return tag if tag < 0x80 else {0xc0: None, 0xc2: False, 0xc3: True}[tag]
@@ -110,7 +111,7 @@ def test_each_option_gives_the_job_that_submit_would_and_survives_another_change
         assert expected != description(peer, originals[base]), name
         for mode in ([], ["--as-it-was"]):
             # The other tests cover these exceptions.
-            if not (mode and name in ("stage", "no-stage", "no-project-files")):
+            if not (mode and name in ("stage", "no-stage", "no-project-files", "no-same-path")):
                 changed = number(run, "rerun", originals[base], *mode, *change)
                 assert description(peer, changed) == expected, (name, mode)
             if name != "after" and not (mode and name == "secret"):

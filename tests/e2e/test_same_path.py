@@ -3,7 +3,7 @@ import os
 
 import pytest
 from conftest import eventually
-from project_lab import Shell, job, project_lab, system_member
+from project_lab import Shell, hinted_flags, job, project_lab, system_member
 from pythons import MINOR
 
 on_both = pytest.mark.parametrize("worker", ["root", "user"])
@@ -30,8 +30,7 @@ def warnings(done):
 def assert_mounts_a_copy(sh, options):
     done = sh.run(job(f"pwd -P; cp {sh.top}/config {sh.top}/result; cat ../result", f"--same-path {options}"))
     assert done.stdout.split() == [sh.directory, "one"] and not warnings(done)
-    local = options if options == "--local" else ""
-    assert sh(f"test ! -e ../result; gpl get -q {local} last; cat ../result") == "one"
+    assert sh("cat ../result") == "one"
 
 
 def on_shared_disk(lab):
@@ -125,31 +124,76 @@ def test_it_can_be_a_default(sh, command):
     ("yes $P | head | gzip > scene", "-- sh -c 'cat $(zcat < scene | uniq)'", "scene"),
     ("(seq 999; echo $P) | zstd > scene", "-- sh -c 'cat $(zstd -d < scene | tail -1)'", "scene"),
 ], ids=["argument", "variable", "link", "file", "gzip", "zstd"])
-def test_a_mentioned_path_is_mounted_or_causes_one_warning(sh, setup, arguments, named):
+def test_a_machine_mounts_a_mentioned_path_or_declines(sh, setup, arguments, named):
     path = f"P={sh.top}/config"
-    done = sh.run(f"{path}; {setup}\ngpl run --on root {arguments}")
-    assert done.stdout == "one\n" and not warnings(done)
-    [warning] = warnings(sh.run(f"{path}; gpl run --on user {arguments}", check=False))
-    assert named in warning and f"contains the path {sh.top}" in warning
+    assert sh(f"{path}; {setup}\ngpl run --on user {arguments}") == "one"
+    done = sh.run(f"{path}; gpl run --on restricted {arguments}", check=False)
+    assert done.returncode == 125 and named in done.stderr and hinted_flags(done.stderr) == ["--no-same-path"]
 
 
 def test_a_job_with_an_overlay_is_mounted_without_root(sh):
-    done = sh.run("touch $(seq 210); " + job(f"cat {sh.top}/config", "--on user"))
-    assert done.stdout == "one\n" and not warnings(done)
+    assert sh("touch $(seq 210); " + job(f"cat {sh.top}/config", "--on user")) == "one"
 
 
-def test_quiet_and_a_similar_path_cause_no_warning(sh):
-    assert not sh.run(job(f"echo {sh.top}", "--quiet --on user")).stderr
-    assert not warnings(sh.run(job(f"echo {sh.top}2/config", "--on user")))
-    assert sh(job("pwd -P", "--on root")) != sh.directory
+@on_both
+def test_another_machine_needs_no_flag(sh, worker):
+    done = sh.run(job("pwd -P", f"--on {worker}"))
+    assert done.stdout.strip() == sh.directory and "--same-path" not in done.stderr
+    assert sh(job("pwd -P", f"--on {worker} --no-same-path")) != sh.directory
 
 
-def test_python_calls_only_warn_once(sh):
-    sh.write({"scene": f"{sh.top}/config", "main.py": """import gpulayer, os
-@gpulayer.function(on="root")
+def test_a_machine_that_cannot_mount_runs_a_job_that_lacks_the_path(sh):
+    assert sh(job(f"echo {sh.top}2/config >&2; pwd -P", "--on restricted")) != sh.directory
+    assert sh(job(f"echo {sh.top}", "--on restricted --no-same-path")) == sh.top
+
+
+def test_an_old_clone_is_covered_or_the_job_is_declined(lab, sh):
+    for worker in "user", "restricted":
+        lab[worker].as_root(f"mkdir -p {sh.top}; echo old > {sh.top}/config")
+    read = f"cat {os.path.dirname(sh.top)}/pro''ject/config"
+    assert sh(job(read, "--on user")) == "one"
+    for options in "--on user --no-same-path", "--on restricted":
+        done = sh.run(job(read, options), check=False)
+        assert (done.returncode, done.stdout) == (125, "") and "other directory" in done.stderr
+
+
+def test_a_failed_job_names_its_user_namespace(sh):
+    for options, flags in [("--on user", ["--no-same-path"]), ("--on user --no-same-path", []), ("--on root", [])]:
+        assert hinted_flags(sh.run(job("false", options), check=False).stderr) == flags
+    view = "readlink /proc/self/ns/user"
+    assert sh("touch $(seq 210); " + job(view, "--on user --no-same-path")) == sh(view)
+
+
+def test_ssh_accepts_the_system_settings_in_a_user_namespace(lab, sh):
+    lab["user"].as_root("""mount -t tmpfs -o mode=755 none /etc/ssh; cd /etc/ssh; mkdir ssh_config.d
+        echo 'Include /etc/ssh/ssh_config.d/*.conf' > ssh_config; echo 'Port 2222' > ssh_config.d/site.conf""")
+    assert sh(job("pwd -P; ssh -TG localhost | grep '^port '", "--on user")) == f"{sh.directory}\nport 2222"
+
+
+def test_a_job_cannot_write_below_an_ended_attempt(sh):
+    sh(job("pwd -P > stored", "--local"))
+    done = sh.run(job("touch $(cat stored)/model", "--local"), check=False)
+    assert done.returncode == 1 and "earlier job" in done.stderr and "--same-path" in done.stderr
+
+
+def test_a_program_loads_the_libraries_of_its_copy_at_home_too(sh):
+    sh.write({"where.c": '#include <stdlib.h>\nint main(void) { return system("pwd -P"); }'})
+    sh(f"cc -o linked where.c -Wl,-rpath,{sh.top}/lib; cc -o plain where.c")
+    assert sh("gpl run --local -- ./linked") == sh.directory
+    assert sh.directory not in sh("gpl run --local -- ./plain; gpl run --local --no-same-path -- ./linked").split()
+
+
+def test_a_path_through_a_link_to_the_project_leads_to_the_copy(sh):
+    assert sh("ln -s project ../../link; cd ../../link/exp; gpl run --on user -- cat $PWD/../config") == "one"
+
+
+@pytest.mark.parametrize("has_path", [False, True])
+def test_a_python_call_is_mounted_only_if_it_contains_the_path(sh, has_path):
+    sh.write({"scene": f"{sh.top}/config" if has_path else "", "main.py": """import gpulayer, os
+@gpulayer.function(on="user")
 def where(): return os.getcwd()
-if __name__ == "__main__": assert os.getcwd() not in [where.remote() for _ in range(3)]"""})
-    assert len(warnings(sh.run("PYTHONPATH=$(gpl python --path) /usr/bin/python3 main.py"))) == 1
+if __name__ == "__main__": print({where.remote() == os.getcwd() for _ in range(3)})"""})
+    assert sh("PYTHONPATH=$(gpl python --path) /usr/bin/python3 main.py") == str({has_path})
 
 
 def assert_resumes_at_the_same_path(sh, options):
@@ -163,7 +207,7 @@ def test_a_job_resumes_at_the_same_path(sh, worker, files):
     assert_resumes_at_the_same_path(sh, f"--on {worker}")
 
 
-@pytest.mark.parametrize("first, second", [("--on user", "root"), ("--on root --same-path", "user")])
+@pytest.mark.parametrize("first, second", [("--on user", "root"), ("--on root", "user")])
 def test_another_machine_mounts_the_former_path(sh, first, second):
     assert sh.run(job(TRAIN, f"--checkpoint ckpt {first}"), check=False).returncode == 1
     for _ in range(2):
@@ -171,14 +215,18 @@ def test_another_machine_mounts_the_former_path(sh, first, second):
         assert done.stdout == "weights\n" and not warnings(done)
 
 
-@pytest.mark.parametrize("worker", ["user", "restricted"])
-def test_another_machine_warns_only_if_the_checkpoint_has_the_former_path(sh, worker):
-    resume = f"gpl rerun --resume --on {worker} last"
-    sh.run(job(TRAIN, "--checkpoint ckpt --on root"), check=False)
+def test_a_machine_that_cannot_mount_warns_only_if_the_checkpoint_has_the_former_path(sh):
+    resume = "gpl rerun --resume --on restricted last"
+    sh.run(job(TRAIN, "--checkpoint ckpt --on root --out ''"), check=False)
     [warning] = warnings(sh.finish(resume))
     assert "ckpt/best" in warning
     sh(job("mkdir -p ckpt; echo step >> ckpt/steps", "--checkpoint ckpt --on root"))
     assert not warnings(sh.finish(resume))
+
+
+def test_the_search_of_a_checkpoint_reads_no_withheld_file(sh):
+    sh("put a.bin private; " + job("echo step >> steps", "--checkpoint . --on root"))
+    assert sh.finish("gpl rerun --resume --on restricted last").returncode == 0
 
 
 def test_the_system_worker_mounts_and_resumes(gpl, tmp_path):

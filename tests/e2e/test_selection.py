@@ -5,7 +5,6 @@ import subprocess
 import pytest
 from capabilities import needs
 from conftest import make_git
-from test_staging import listing
 
 IGNORE_FILES_ONLY = b"gpl: directory '.' is staged using only its ignore files, without git's file list: "
 
@@ -14,6 +13,15 @@ def write(folder, *paths, text="x\n"):
     for path in paths:
         (folder / path).parent.mkdir(parents=True, exist_ok=True)
         (folder / path).write_text(text)
+
+
+def listing(run, *options, **more):
+    """The paths that are sent, directories with a slash. A single job would also get small ignored files."""
+    find = r"find . -mindepth 1 -perm -1000 -prune -o -type d -printf '%P/\0' -o -printf '%P\0'"
+    script = f"[ $GPL_TASK_ID = 1 ] || {find} > {run.base}/listing"
+    done = run("run", "--array", "0-1", *options, "--", "sh", "-c", script, **more)
+    assert done.returncode == 0, done.stderr
+    return sorted(os.fsdecode(path) for path in (run.base / "listing").read_bytes().split(b"\0")[:-1])
 
 
 def files(paths):

@@ -11,6 +11,8 @@ from gates import Gate
 from processes import besides_queue
 
 PYTHON = "/usr/bin/python3"
+# A placeholder has the sticky bit.
+FIND_SENT = "find . -perm -1000 -prune -o -type f -size +0 -print"
 
 
 def listing(run, *options, **more):
@@ -194,9 +196,7 @@ def test_links_arrive_as_links(run):
              "ln -s ../work/file round")
     done = run("run", "--", "sh", "-c", "for l in good folder out round; do readlink $l; done")
     assert lines(done.stdout) == ["file", "dir/", "/etc/hostname", "../work/file"]
-    said = "\n".join(lines(done.stderr))
-    assert "out is a symbolic link to /etc/hostname" in said
-    assert "good" not in said and "folder" not in said
+    assert done.stderr == b""
 
 
 def test_stage_takes_what_a_link_leads_to(run):
@@ -230,26 +230,24 @@ def test_from_the_home_folder_and_from_the_root_nothing_is_staged(run, place):
     (run.home / "file").write_text("x")
     folder = {"home": run.home, "root": "/",
               "passwd home": pwd.getpwuid(os.getuid()).pw_dir}[place]
-    done = run("run", "--", "sh", "-c", "pwd; ls -A", cwd=folder)
+    done = run("run", "--", "sh", "-c", f"pwd; {FIND_SENT}", cwd=folder)
     assert done.returncode == 0
     assert len(lines(done.stdout)) == 1 and lines(done.stdout)[0] != str(folder)
-    assert len(lines(done.stderr)) == 1
-    assert done.stderr.startswith(b"gpl: ") and b"--stage" in done.stderr
 
 
 def test_from_the_home_folder_stage_takes_what_it_names_alone(run):
     (run.home / "file").write_text("x")
     (run.home / "other").write_text("x")
-    done = run("run", "--stage", "file", "--", "ls", "-A", cwd=run.home)
-    assert (done.stdout, done.stderr) == (b"file\n", b"")
+    done = run("run", "--stage", "file", "--", "sh", "-c", FIND_SENT, cwd=run.home)
+    assert (done.stdout, done.stderr) == (b"./file\n", b"")
 
 
 def test_a_link_to_the_home_folder_is_the_home_folder(run):
     (run.base / "alias").symlink_to(run.home)
     (run.home / "file").write_text("x")
-    done = run("run", "--", "ls", "-A", cwd=run.base / "alias",
+    done = run("run", "--", "cat", "file", cwd=run.base / "alias",
                env={"PWD": str(run.base / "alias")})
-    assert done.stdout == b"" and b"the job runs in an empty directory" in done.stderr
+    assert (done.returncode, done.stdout) == (125, b"") and b"--data file" in done.stderr
 
 
 def test_more_than_1_gib_is_refused_with_the_largest_folders(run):
@@ -261,8 +259,7 @@ def test_more_than_1_gib_is_refused_with_the_largest_folders(run):
     said = done.stderr.decode()
     assert "1 GiB" in said or "1.0 GiB" in said
     assert said.index("'huge'") < said.index("'large'") < said.index("'small'")
-    assert "--stage ." in said
-    assert "--data" not in said  # which this version refuses
+    assert "--data ." in said
 
 
 def test_more_than_1_gib_is_taken_when_stage_insists(run):
@@ -294,7 +291,7 @@ def test_more_than_100000_files_are_refused(run):
     done = run("run", "--", "true")
     assert done.returncode == 125
     said = done.stderr.decode()
-    assert "101000 files" in said and "100000 files" in said and "--stage ." in said
+    assert "101000 files" in said and "100000 files" in said and "--data ." in said
     (run.work / ".gplignore").write_text("d*\n!d7\n")
     assert run("run", "--", "sh", "-c", "ls; ls d7 | wc -l").stdout == b"d7\n1000\n"
 

@@ -38,6 +38,7 @@ def fates(sh, options=""):
     "grep -r ROWS data || echo default",
     "mv data/train.csv moved",
     "ln data/train.csv linked",
+    "chmod 700 data/train.csv",
     "echo row >> data/train.csv; cat data/train.csv >/dev/null",
     f"{PYTHON} 'import mmap; f = open(\"data/train.csv\", \"r+\"); print(mmap.mmap(f.fileno(), 0)[:3])'",
 ])
@@ -93,6 +94,31 @@ def test_a_large_directory_is_sampled_and_listing_it_is_a_read(sh):
     assert done.returncode == 125 and "listed 'data'" in done.stderr
     waits = sh("gpl submit " + AWAY + " -- sh -c 'echo > data/new; echo ready; sleep 2'")
     sh(f"until gpl logs {waits} | grep -q ready; do sleep 0.05; done; gpl ls {waits}; gpl wait {waits}")
+
+
+def test_a_large_directory_is_watched_until_all_of_it_is_sent(sh):
+    sh("cd data; mkdir sub; for i in $(seq 400); do echo $i > $i.png; echo $i > sub/$i; done")
+    part = f"{AWAY} --data data/sub"
+    assert sh(job("ls data/sub | wc -l", part)) == "400"
+    assert "listed 'data'" in sh.run(job("ls data", part), check=False).stderr
+    sh(job("for i in $(seq 400); do mkdir -p out/$i; echo $i > out/$i/loss; done", AWAY))
+    assert sh(job("cat out/*/loss | wc -l; ls -R out >/dev/null", AWAY)) == "400"
+
+
+def test_a_failed_job_is_told_that_a_directory_has_too_many_ignored_files(sh):
+    sh("mkdir logs; cd logs; for i in $(seq 1100); do echo $i > $i.log; done")
+    assert "some of the names in 'logs'" in sh.run(job("false", AWAY), check=False).stderr
+
+
+def test_a_directory_that_only_git_knows_to_ignore_is_withheld(sh):
+    sh("echo local/ >> .git/info/exclude; put local/rate 0.5")
+    assert sh(job("ls local; git status -s", AWAY)) == "rate"
+
+
+def test_a_withheld_program_and_a_read_in_an_overlay_stop_the_job(sh):
+    sh("put data/tool true; chmod +x data/tool")
+    assert "read 'data/tool'" in sh.run(f"timeout 30 gpl run {AWAY} --env PATH=data -- tool", check=False).stderr
+    assert "read 'run.log'" in sh.run("touch $(seq 210); " + job("cat run.log", AWAY), check=False).stderr
 
 
 def test_tasks_share_the_placeholders_and_each_read_is_seen(sh):

@@ -3,7 +3,7 @@ import os
 
 import pytest
 from PIL import Image
-from project_lab import Shell, hinted_flags, job, project_lab
+from project_lab import Shell, job, project_lab
 
 SCENE = """import bpy, sys
 bpy.data.objects.remove(bpy.data.objects["Cube"])
@@ -79,9 +79,8 @@ def sh(lab):
     return Shell(lab["laptop"].execute)
 
 
-@pytest.mark.parametrize("texture, worker, needs_flag", [
-    ("//../sky.png", "user", False), ("{}/sky.png", "root", False), ("{}/sky.png", "user", True)])
-def test_blender_finds_its_texture(sh, texture, worker, needs_flag):
+@pytest.mark.parametrize("texture, worker", [("//../sky.png", "user"), ("{}/sky.png", "root"), ("{}/sky.png", "user")])
+def test_blender_finds_its_texture(sh, texture, worker):
     Image.new("RGB", (4, 4), "green").save(f"{sh.top}/sky.png")
     sh.create().write({"scene.py": SCENE})
     render = "blender -b scene.blend -o //../frames/{}# -F PNG -f 1"
@@ -89,11 +88,7 @@ def test_blender_finds_its_texture(sh, texture, worker, needs_flag):
     expected = Image.open(f"{sh.top}/frames/home1.png")
     red, green, *_ = expected.getpixel((4, 4))
     assert green > red
-    options = f"--on {worker} --out ../frames"
-    done = sh.run(job(render.format("job"), options))
-    if needs_flag:
-        assert "--same-path" in hinted_flags(done.stderr) and "scene.blend" in done.stderr
-        sh(job(render.format("job"), f"{options} --same-path"))
+    sh(job(render.format("job"), f"--on {worker}"))
     assert Image.open(f"{sh.top}/frames/job1.png").tobytes() == expected.tobytes()
 
 
@@ -103,19 +98,17 @@ def test_a_cmake_program_loads_its_own_library(lab, sh):
     sh(f"commit; cmake -G Ninja -B build; cmake --build build; cp -r build {stale}")
     lab["user"].as_root(f"mkdir -p {sh.top}; cp -r {stale} {sh.top}")
     assert sh("sed -i s/stale/fresh/ value.c; cmake --build build >&2; build/show") == "fresh"
-    assert sh("gpl run --on root --stage build -- build/show") == "fresh"
-    assert hinted_flags(sh.run("gpl run --on user --stage build -- build/show").stderr) == ["--same-path"]
-    assert sh("gpl run --on user --stage build --same-path -- build/show") == "fresh"
+    for where in "--on root", "--on user", "--local":
+        assert sh(f"gpl run {where} --data build -- build/show") == "fresh"
 
 
-@pytest.mark.parametrize("first, second, warns", [
-    ("--on user", "root", False), ("--on root", "user", True), ("--on root --same-path", "user", False)])
-def test_lightning_keeps_its_best_and_last_checkpoints_on_another_machine(sh, first, second, warns):
+@pytest.mark.parametrize("first, second", [("--on user", "root"), ("--on root", "user")])
+def test_lightning_keeps_its_best_and_last_checkpoints_on_another_machine(sh, first, second):
     sh.create().write({"train.py": TRAIN})
     sh(job("/mnt/bin/python train.py", f"--environment none --checkpoint ckpt {first}"))
     done = sh.finish(f"gpl rerun --resume --on {second} last")
-    assert ("--same-path" in hinted_flags(done.stderr)) == warns, done.stderr
-    assert warns or done.stdout.split() == ["ckpt/epoch=1.ckpt", "epoch=1.ckpt", "epoch=2.ckpt", "last.ckpt"]
+    assert "--same-path" not in done.stderr
+    assert done.stdout.split() == ["ckpt/epoch=1.ckpt", "epoch=1.ckpt", "epoch=2.ckpt", "last.ckpt"]
 
 
 @pytest.mark.parametrize("command", ["-- uv run", "-- python3", "--environment ../../uv.lock -- python3"])
