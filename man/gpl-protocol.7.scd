@@ -2181,6 +2181,7 @@ is ephemeral+)
 
 *exited* (code, withheld+)
 	_Withheld_ is the path to send or hide if reading it has stopped the task, which is then not retried.
+	Its last name may be a pattern such as \*.bin.
 	The alternatives of an outcome are exited, signalled, timed out, cancelled, failed
 	to start and lost.
 

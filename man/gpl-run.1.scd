@@ -1156,12 +1156,13 @@ this. The project's other files normally do not count. An overlay has two visibl
 ## Withheld files
 
 A job sees the name, size and time of a withheld file. Reading, renaming or linking it stops the job
-with exit code 125 and no retry. So does opening it for writing without truncating or appending.
+with exit code 125 and no retry. So does opening it for writing without truncating or appending, and changing its mode.
 The job may replace or delete it, or append to it; see OUTPUT FILES. A job with *--tty* and a
 session are not stopped: the read is reported, and finds an empty file.
 
 On a terminal, *gpl run* then asks whether to send or hide the path, records the answer in
-_.gplignore_, and starts the job again.
+_.gplignore_, and starts the job again. The files of a stopped job are not downloaded, except those
+that *--out* names in an array. *gpl get* fetches them.
 
 A job sees at most 1,000 withheld paths beside the files that are sent, and 300 names below those.
 A directory beyond that limit has only a sample of its names. If git ignores it, listing it counts
@@ -1197,7 +1198,11 @@ declines the job. With *--no-same-path*, only a worker that has another director
 In the private queue and on a shared disk, the project's path leads to the project itself, and a
 program that stores its own directory stores that of one attempt. A later job cannot write there.
 *--same-path* mounts the copy on these machines too. No option may then name a place in the job
-above the project, and the project cannot be a home directory.
+above the project, and the project cannot be a home directory. The copy is also mounted there if the
+command names a staged program whose RPATH or RUNPATH lies in the project.
+
+If the shell's $PWD leads to the project through a symbolic link, that path is replaced by the real
+one in the arguments and *--env* values of a cluster job. Files that contain it are not changed.
 
 # GIT
 
@@ -1214,7 +1219,8 @@ as output, and contains:
 - the committed content of modified files, up to 16 MiB;
 - the committed content of other staged files of up to 1 MiB, smallest first, up to 16 MiB in
   all, where each file counts as at least 1 KiB;
-- the remotes, without passwords or tokens.
+- the remotes, without passwords or tokens;
+- the rules of _info/exclude_ and of your personal ignore file.
 
 Commands that need more, such as *log -p* and *checkout*, fail. Use *--data .git* to
 send the whole repository. As in a shallow clone, *log* _FILE_, *blame* and
@@ -1224,7 +1230,8 @@ If the job edits a file whose committed content is absent, *diff* reports it as 
 if it deletes one, *diff* fails. The content of unmodified files is left out while a
 _.gplignore_ excludes a modified one. Tracked files that were not staged count as unmodified.
 
-*status* lists only the untracked files that the job sees.
+*status* lists only the untracked files that the job sees. A link whose target is withheld looks like
+that file or directory, so a tracked one appears modified.
 
 Each submodule gets its own minimal _.git_. Filters configured by the repository are not
 run, so a file that needs one may appear modified.
