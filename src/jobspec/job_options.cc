@@ -490,7 +490,7 @@ constexpr JobOption declared_options[] = {
        std::vector<std::string>& outputs = to.job.spec.outputs;
        if (!text.empty()) return append<std::string>(client::job_path_of(text), outputs);
        to.job.spec.downloads_changes = false;
-       to.job.spec.required_outputs->clear();
+       *to.job.spec.required_outputs = {};
        return assign(std::vector<std::string>(), outputs);
      }},
     {{"out", Kind::list, "PATTERN", files_group,

@@ -341,7 +341,8 @@ Result<client::SubmissionRequest> submission_of(const JobRequest& asked,
   }
   request.job = asked.job;
   if (asked.downloads_changes) request.job.spec.downloads_changes = true;
-  request.job.spec.required_outputs->append_range(asked.required_outputs);
+  if (auto& required = *request.job.spec.required_outputs; !asked.required_outputs.empty())
+    (required ? *required : required.emplace()).append_range(asked.required_outputs);
   client::capture_caller(request.job);
   request.job.spec.folder = here;
   request.job.spec.umask = std::optional(own_umask());

@@ -141,7 +141,7 @@ bool read_variant(Reader& in, T& value, std::index_sequence<index...>) {
 template <class T>
 bool read_vector(Reader& in, T& value) {
   constexpr std::size_t smallest = smallest_encoding<typename T::value_type>();
-  static_assert(sizeof(typename T::value_type) <= 338 * smallest,
+  static_assert(sizeof(typename T::value_type) <= 336 * smallest,
                 "a few bytes would take too much memory: see decode in codec.h");
   std::size_t count = 0;
   if (!in.array(count, smallest)) return false;

@@ -418,7 +418,7 @@ int attach(Call& call) {
       std::filesystem::equivalent(spec.folder, attachment.target_folder, missing);
   attachment.downloads_changes =
       attachment.is_submitted_directory && *spec.downloads_changes && spec.outputs.empty();
-  attachment.required_outputs = *spec.required_outputs;
+  if (*spec.required_outputs) attachment.required_outputs = **spec.required_outputs;
   // Who began it has the input; but anybody may type at a terminal.
   attachment.spec.offers_stdin = false;
   attachment.spec.pass_stdin =

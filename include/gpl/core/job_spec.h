@@ -244,7 +244,7 @@ struct JobSpec {  // NOLINT(clang-analyzer-optin.performance.Padding): the order
   /// Unless it has `outputs`, a client that waits in the submitted directory downloads all changes.
   Added<bool> downloads_changes = {};
   /// The typed values of --out that have no wildcard, still with their placeholders.
-  Added<std::vector<std::string>> required_outputs = {};
+  Added<Boxed<std::vector<std::string>>> required_outputs = {};
   friend bool operator==(const JobSpec&, const JobSpec&) = default;
 };
 
