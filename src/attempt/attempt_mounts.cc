@@ -133,7 +133,8 @@ FailedToStart AttemptMounts::mount_failure(int errno_value) const {
   const JobDescription& job = order_.description;
   const std::string place = printable(project_path()) + " on " + site_.offer.name;
   const std::string cause = "cannot mount the job's copy at " + place + ": " +
-                            posix::errno_text(errno_value) + ". This needs user namespaces";
+                            posix::errno_text(errno_value) +
+                            (isolation_ ? "" : ". This needs user namespaces");
   if (*job.requirement.same_path) return {0, 125, "--same-path: " + cause};
   std::string message =
       *job.requirement.no_same_path
@@ -175,8 +176,8 @@ ProjectMount AttemptMounts::project_mount() const {
       project.when = When::in_container;
   } else if (is_required) {
     project.when = is_refused ? When::refused : When::always;
-  } else if (!isolation_ && !is_refused &&
-             (is_wanted || view_ || ::geteuid() == 0 || former_path_ == submitted)) {
+  } else if (!is_refused &&
+             (is_wanted || isolation_ || view_ || ::geteuid() == 0 || former_path_ == submitted)) {
     project.when = When::if_missing;
   }
   static const std::string home = probe::current_user().home;

@@ -188,7 +188,7 @@ void AttemptRun::abort(const Outcome& outcome) {
 }
 
 bool AttemptRun::has_user_namespace() const {
-  return ::geteuid() != 0 &&
+  return ::geteuid() != 0 && mounts_->isolation() == nullptr &&
          (project_.when == ProjectMount::When::always || mounts_->view_holder() != 0);
 }
 

@@ -94,7 +94,8 @@ class GuardProcess {
       : launch_(std::move(launch)), link_(std::move(link)), stays_(stays) {}
 
   /// The first command comes through the link, like the later ones.
-  GuardProcess(posix::Fd link, bool stays, int input) : link_(std::move(link)), stays_(stays) {
+  GuardProcess(posix::Fd link, bool stays, int input, std::optional<GraftResult> own_graft = {})
+      : link_(std::move(link)), stays_(stays), own_graft_(std::move(own_graft)) {
     take_next();
     if (input >= 0) ::close(std::exchange(launch_.stdio.in, input));
     posix::apply_job_limits();
@@ -159,7 +160,7 @@ class GuardProcess {
     const std::int64_t began_ms = guard_now_ms();
     report.failure = prepare_folders(report.unreadable_paths);
     if (report.failure.errno_value == 0 && !launch_.project.target.empty()) {
-      if (const int error = project_.emplace().enter(launch_); error != 0)
+      if (const int error = project_.emplace().enter(launch_, own_graft_); error != 0)
         report.failure = {error, unmounted_project};
       report.has_project_mount = project_->is_mounted();
     }
@@ -181,7 +182,8 @@ class GuardProcess {
       program = posix::find_program(launch_.command);
       report.failure = program.failure;
     }
-    if (guard_now_ms() - began_ms >= slow_preparation_ms || has_parent_hung_up()) take_orders();
+    if (own_graft_ || guard_now_ms() - began_ms >= slow_preparation_ms || has_parent_hung_up())
+      take_orders();
     check_lease();
     if (phase_ != Phase::running || interrupted_at_ms_)
       report.failure = {ECANCELED, ended_before_start};
@@ -668,6 +670,7 @@ class GuardProcess {
   probe::ProgramCheck programs_;
   posix::Fd link_;
   const bool stays_;
+  const std::optional<GraftResult> own_graft_;  ///< see ProjectView::enter_as_guard
   const mode_t own_umask_ = ::umask(0);  ///< each start sets the umask; the guard creates no files
   std::optional<posix::Signals> children_;
   std::optional<std::int64_t> scan_at_ms_;  ///< for strays, on a system without subreapers
@@ -705,10 +708,12 @@ void run_guard(Launch launch, posix::Fd link, bool stays) {
   GuardProcess(std::move(launch), std::move(link), stays).run();
 }
 
-void run_isolated_guard(posix::Fd link) {
+void run_isolated_guard(posix::Fd link, const std::optional<helper::Graft>& graft) {
   const sigset_t all = posix::blockable_signals();
   ::sigprocmask(SIG_SETMASK, &all, nullptr);
-  GuardProcess(std::move(link), true, -1).run();
+  ProjectView view;
+  const auto grafted = graft.transform([&](const auto& each) { return view.enter_as_guard(each); });
+  GuardProcess(std::move(link), !graft, -1, grafted).run();
 }
 
 void run_callers_guard(posix::Fd link, int input) {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "gpl/attempt/guard_runner.h"
+#include "gpl/helper/request.h"
 #include "gpl/posix/fd.h"
 
 namespace gpl::attempt {
@@ -103,7 +104,8 @@ static_assert(std::is_trivially_copyable_v<GuardReport>);
 [[noreturn]] void run_guard(Launch launch, posix::Fd link, bool stays);
 
 /// The same for a process that the root helper has forked. Its first command comes through `link`.
-[[noreturn]] void run_isolated_guard(posix::Fd link);
+/// With a `graft`, that is its only command, because its mount namespace gets no later mounts.
+[[noreturn]] void run_isolated_guard(posix::Fd link, const std::optional<helper::Graft>& graft);
 
 /// The same for a CallerGuard, with one command. That reads `input`, unless it is -1.
 [[noreturn]] void run_callers_guard(posix::Fd link, int input);

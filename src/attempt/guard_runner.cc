@@ -15,6 +15,7 @@
 
 #include "attempt/guard.h"
 #include "attempt/isolation/job_namespace.h"
+#include "attempt/project_view.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/crash_report.h"
 #include "gpl/posix/descendants.h"
@@ -36,8 +37,9 @@ constexpr int sweep_again_ms = 2;
 constexpr std::int64_t sweep_patience_ms = 10'000;
 
 /// macOS can discard the data of a socket while only a message refers to it. Such a socket has to
-/// reach the guard through a fork.
+/// reach the guard through a fork. An isolated guard can mount only when it starts.
 bool can_be_sent(const Launch& launch) {
+  if (launch.space && graft_of(launch.project)) return false;
   struct stat input = {};
   return !posix::is_macos() || ::fstat(launch.stdio.in, &input) != 0 || !S_ISSOCK(input.st_mode);
 }
@@ -169,7 +171,8 @@ Status GuardRunner::start_isolated(const Launch& launch) {
   if (!posix::make_packet_pair(ends)) return posix::io_error("cannot create the guard's socket");
   posix::Fd mine(ends[0]);
   const posix::Fd guards(ends[1]);
-  const Result<pid_t> pid = launch.space->start(helper::Role::guard, guards.get());
+  const Result<pid_t> pid =
+      launch.space->start({helper::Role::guard, graft_of(launch.project)}, guards.get());
   if (!pid.ok()) return pid.error();
   if (!send_launch(mine.get(), 1, launch, no_start_deadline))
     return posix::io_error("cannot send the command to its guard");

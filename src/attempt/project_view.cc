@@ -13,6 +13,7 @@
 #include "gpl/core/text.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/mount_namespace.h"
+#include "gpl/posix/privileges.h"
 #include "gpl/posix/socket.h"
 
 namespace gpl::attempt {
@@ -70,7 +71,15 @@ void move_command(posix::Command& command, const std::string& from, const std::s
   std::ranges::for_each(command.environment, replace);
 }
 
-int ProjectView::enter(Launch& launch) {
+std::optional<helper::Graft> graft_of(const ProjectMount& project) {
+  using When = ProjectMount::When;
+  if (project.when != When::always && project.when != When::if_missing) return std::nullopt;
+  helper::Graft graft{project.source, project.target, project.when == When::always, project.kept};
+  std::erase_if(graft.kept, [](const std::string& path) { return !path.starts_with('/'); });
+  return graft;
+}
+
+int ProjectView::enter(Launch& launch, const std::optional<GraftResult>& own_graft) {
   using When = ProjectMount::When;
   const ProjectMount& project = launch.project;
   if (project.when == When::refused) return EPERM;
@@ -82,26 +91,47 @@ int ProjectView::enter(Launch& launch) {
     is_mounted_ = true;
     return 0;
   }
-  const std::string missing =
-      project.when == When::never ? "" : first_missing_directory(project.target);
-  if (project.when == When::always || !missing.empty()) {
-    if (!missing.empty()) point_.emplace(missing);
-    const int error = mount(launch, missing.empty() ? project.target : missing);
-    is_mounted_ = error == 0;
-    if (!is_mounted_) point_.reset();
-    if (!is_mounted_ && project.when == When::always) return error;
-  }
+  GraftResult grafted = own_graft.value_or(GraftResult());
+  if (const auto graft = graft_of(project); graft && !own_graft)
+    grafted = mount(*graft, launch.command.view, false);
+  if (grafted.error != 0 && project.when == When::always) return grafted.error;
+  is_mounted_ = !grafted.point.empty();
   if (is_mounted_) {
     move_command(launch.command, project.source, project.target);
-    launch.command.view = holder_;
-    launch.work = missing.empty() ? project.target : missing;
+    if (!own_graft) launch.command.view = holder_;
+    launch.work = grafted.point;
   }
   if (!project.checkpoint.empty() && !(is_mounted_ && project.former == project.target))
     warn_of_moved_checkpoint(launch);
   return 0;
 }
 
-int ProjectView::mount(const Launch& launch, const std::string& point) {
+GraftResult ProjectView::enter_as_guard(const helper::Graft& graft) {
+  GraftResult grafted = mount(graft, 0, true);
+  posix::drop_privileges();
+  if (holder_ <= 0) return grafted;
+  posix::set_process_title("gpl-mount");
+  int status = 1;
+  ::waitpid(holder_, &status, 0);
+  point_.reset();
+  // After a failure, the helper kills what the guard has left.
+  ::_exit(status == 0 ? 0 : 1);
+}
+
+GraftResult ProjectView::mount(const helper::Graft& graft, pid_t view, bool becomes_guard) {
+  const std::string missing = first_missing_directory(graft.target);
+  if (missing.empty() && !graft.hides_target) return {};
+  if (!missing.empty()) point_.emplace(missing);
+  const std::string& point = missing.empty() ? graft.target : missing;
+  const int error =
+      start_holder({graft.source, graft.target, point, graft.kept}, view, becomes_guard);
+  if (error == 0) return {0, point};
+  end_holder();
+  point_.reset();
+  return {error};
+}
+
+int ProjectView::start_holder(const posix::DirectoryGraft& graft, pid_t view, bool becomes_guard) {
   int ends[2];
   if (!posix::make_socket_pair(ends)) return errno;
   link_.reset(ends[0]);
@@ -110,12 +140,11 @@ int ProjectView::mount(const Launch& launch, const std::string& point) {
   if (holder_ < 0) return errno;
   int error = 0;
   if (holder_ == 0) {
-    posix::close_descriptors_but({other.get()});
-    const ProjectMount& project = launch.project;
-    if (!posix::enter_grafted_namespace(launch.command.view,
-                                        {project.source, project.target, point, project.kept}))
-      error = errno != 0 ? errno : EPERM;
-    if (::write(other.get(), &error, sizeof error) > 0) (void)posix::read_bytes(other.get(), 1);
+    if (!becomes_guard) posix::close_descriptors_but({other.get()});
+    if (!posix::enter_grafted_namespace(view, graft)) error = errno != 0 ? errno : EPERM;
+    const bool has_reported = ::write(other.get(), &error, sizeof error) > 0;
+    if (has_reported && becomes_guard && error == 0) return 0;
+    if (has_reported && !becomes_guard) (void)posix::read_bytes(other.get(), 1);
     ::_exit(0);
   }
   other.reset();

@@ -102,7 +102,7 @@ class NamespaceProcess {
     const auto* wanted = std::get_if<Start>(&request);
     if (wanted == nullptr || !received.socket.valid())
       return respond(Error{Code::invalid, "invalid request"});
-    respond(start(wanted->role, std::move(received.socket)));
+    respond(start(*wanted, std::move(received.socket)));
   }
 
   /// A worker that does not read its responses must not stop the sweeps.
@@ -111,17 +111,18 @@ class NamespaceProcess {
       socket_.reset();
   }
 
-  Result<pid_t> start(Role role, posix::Fd socket) {
+  Result<pid_t> start(const Start& request, posix::Fd socket) {
     const pid_t pid = ::fork();
     if (pid < 0) return posix::io_error("cannot fork");
     if (pid == 0) {
       posix::close_descriptors_but({socket.get()});
       posix::adopt_limits_of(worker_.pid);
-      if (posix::become_supervisor(worker_.account, job_)) serve_(role, std::move(socket));
+      if (posix::become_supervisor(worker_.account, job_, request.graft.has_value()))
+        serve_(request, std::move(socket));
       ::_exit(1);
     }
-    children_[pid] = role == Role::guard ? std::move(socket) : posix::Fd();
-    if (role == Role::guard && login_pid_ == 0) hold_login();
+    children_[pid] = request.role == Role::guard ? std::move(socket) : posix::Fd();
+    if (request.role == Role::guard && login_pid_ == 0) hold_login();
     return pid;
   }
 

@@ -20,12 +20,18 @@ using Words = std::vector<std::string>;
 constexpr std::array<std::string_view, 3> mount_verbs = {"read-only", "writable", "overlay"};
 constexpr std::size_t max_owner_bytes = 256;
 
-bool is_state_path(std::string_view path) {
-  TextCursor cursor(path);
-  return path.size() < PATH_MAX && cursor.take(config::system_home) && cursor.take("/") &&
-         std::ranges::none_of(split(cursor.rest(), '/'), [](std::string_view name) {
+bool is_absolute(std::string_view path) { return path.starts_with('/') && path.size() < PATH_MAX; }
+
+bool is_plain_path(std::string_view path) {
+  return is_absolute(path) &&
+         std::ranges::none_of(split(path.substr(1), '/'), [](std::string_view name) {
            return name.empty() || name == "." || name == "..";
          });
+}
+
+bool is_state_path(std::string_view path) {
+  TextCursor cursor(path);
+  return is_plain_path(path) && cursor.take(config::system_home) && cursor.take("/");
 }
 
 bool is_numbered(std::string_view word, std::string_view prefix) {
@@ -47,25 +53,38 @@ std::optional<Request> decode_open(const Words& words) {
   return open;
 }
 
+std::optional<Request> decode_graft(const Words& words) {
+  Graft graft{words[2], words[3], words[1] == "always", {words.begin() + 4, words.end()}};
+  if ((!graft.hides_target && words[1] != "if-missing") || !is_state_path(graft.source) ||
+      !is_plain_path(graft.target) || !std::ranges::all_of(graft.kept, is_absolute))
+    return std::nullopt;
+  return Start{Role::guard, std::move(graft)};
+}
+
 }  // namespace
 
 std::string encode_request(const Request& request) {
   const Words words = std::visit(
-      Overloaded{
-          [](const Open& open) {
-            Words all = {"open", open.build, open.owner};
-            all.insert(all.end(), open.hidden_nvidia.begin(), open.hidden_nvidia.end());
-            all.insert(all.end(), open.hidden_renders.begin(), open.hidden_renders.end());
-            return all;
-          },
-          [](const Mount& mount) {
-            return Words{std::string(mount_verbs.at(static_cast<std::size_t>(mount.kind))),
-                         mount.path, mount.source};
-          },
-          [](const Unmount& unmount) {
-            return Words{"unmount", unmount.path};
-          },
-          [](const Start& start) { return Words{start.role == Role::guard ? "guard" : "errand"}; }},
+      Overloaded{[](const Open& open) {
+                   Words all = {"open", open.build, open.owner};
+                   all.insert(all.end(), open.hidden_nvidia.begin(), open.hidden_nvidia.end());
+                   all.insert(all.end(), open.hidden_renders.begin(), open.hidden_renders.end());
+                   return all;
+                 },
+                 [](const Mount& mount) {
+                   return Words{std::string(mount_verbs.at(static_cast<std::size_t>(mount.kind))),
+                                mount.path, mount.source};
+                 },
+                 [](const Unmount& unmount) { return Words{"unmount", unmount.path}; },
+                 [](const Start& start) {
+                   Words all = {start.role == Role::guard ? "guard" : "errand"};
+                   if (const std::optional<Graft>& graft = start.graft) {
+                     all.insert(all.end(), {graft->hides_target ? "always" : "if-missing",
+                                            graft->source, graft->target});
+                     all.insert(all.end(), graft->kept.begin(), graft->kept.end());
+                   }
+                   return all;
+                 }},
       request);
   return joined(words, std::string_view("\0", 1)) + '\0';
 }
@@ -76,6 +95,7 @@ std::optional<Request> decode_request(std::string_view packet) {
   const Words words(parts.begin(), parts.end());
   if (words == Words{"guard"}) return Start{Role::guard};
   if (words == Words{"errand"}) return Start{Role::errand};
+  if (words.size() >= 4 && words[0] == "guard") return decode_graft(words);
   if (words.size() == 2 && words[0] == "unmount" && is_state_path(words[1]))
     return Unmount{words[1]};
   if (words.size() >= 3 && words[0] == "open") return decode_open(words);

@@ -1,4 +1,4 @@
-// What the worker sends to the root helper. No accepted request may name a path outside the
+// What the worker sends to the root helper. No accepted request may mount a path outside the
 // worker's directory, and no owner may resolve to root or to the worker.
 #include <cstddef>
 #include <cstdint>
@@ -31,6 +31,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     require_below(mount->source, "/var/lib/gpl/");
   } else if (const auto* unmount = std::get_if<Unmount>(&*request)) {
     require_below(unmount->path, "/var/lib/gpl/");
+  } else if (const auto* start = std::get_if<Start>(&*request); start != nullptr && start->graft) {
+    require_below(start->graft->source, "/var/lib/gpl/");
+    require_below(start->graft->target, "/");
+    if (start->role != Role::guard || start->graft->target == "/") std::abort();
   } else if (const auto* open = std::get_if<Open>(&*request)) {
     for (const std::string& node : open->hidden_nvidia) require_below(node, "/dev/nvidia");
     for (const std::string& node : open->hidden_renders)

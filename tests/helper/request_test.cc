@@ -17,6 +17,8 @@ TEST_CASE("each kind of request survives its encoding") {
   CHECK(is_accepted(Mount{Mount::Kind::overlay, "/var/lib/gpl/a/work", "/var/lib/gpl/b,c:d"}));
   CHECK(is_accepted(Unmount{"/var/lib/gpl/a"}));
   CHECK(is_accepted(Start{Role::errand}));
+  CHECK(is_accepted(Start{Role::guard, Graft{"/var/lib/gpl/a", "/home/ana/p"}}));
+  CHECK(is_accepted(Start{Role::guard, Graft{"/var/lib/gpl/a", "/p", true, {"/p/env", "/tmp/"}}}));
 }
 
 TEST_CASE("a path must be a plain one below the worker's directory") {
@@ -27,6 +29,17 @@ TEST_CASE("a path must be a plain one below the worker's directory") {
     CHECK(!decode_request(encode_request(Unmount{path})));
     CHECK(!decode_request(encode_request(Mount{Mount::Kind::writable, path, "/var/lib/gpl/a"})));
     CHECK(!decode_request(encode_request(Mount{Mount::Kind::writable, "/var/lib/gpl/a", path})));
+    CHECK(!decode_request(encode_request(Start{Role::guard, Graft{path, "/p"}})));
+  }
+}
+
+TEST_CASE("only a guard gets a graft, at a plain absolute path") {
+  const std::string source = "/var/lib/gpl/a";
+  CHECK(!decode_request(encode_request(Start{Role::errand, Graft{source, "/p"}})));
+  CHECK(!decode_request(encode_request(Start{Role::guard, Graft{source, "/p", true, {"env"}}})));
+  for (const std::string target : {"", "/", "p", "/p/", "//p", "/p/..", "/./p"}) {
+    CAPTURE(target);
+    CHECK(!decode_request(encode_request(Start{Role::guard, Graft{source, target}})));
   }
 }
 

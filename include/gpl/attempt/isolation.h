@@ -39,6 +39,6 @@ struct PythonReading {
 PythonReading read_environment(const std::string& path, PythonReading last, bool is_anonymous);
 
 /// The helper::ServeAsJob of this binary.
-[[noreturn]] void serve_as_job(helper::Role role, posix::Fd socket);
+[[noreturn]] void serve_as_job(const helper::Start& request, posix::Fd socket);
 
 }  // namespace gpl::attempt

@@ -35,17 +35,27 @@ struct Unmount {
   friend bool operator==(const Unmount&, const Unmount&) = default;
 };
 enum class Role { guard, errand };
+/// The path at which a guard and its job see a directory. See posix::DirectoryGraft.
+struct Graft {
+  std::string source;
+  std::string target;
+  bool hides_target = false;  ///< otherwise a directory that exists at `target` stays visible
+  std::vector<std::string> kept = {};
+  friend bool operator==(const Graft&, const Graft&) = default;
+};
 /// Forks a process of the account without capabilities, which serves the socket that this request
 /// carries. The response is its process ID.
 struct Start {
   Role role = Role::guard;
+  std::optional<Graft> graft = {};  ///< only for a guard
   friend bool operator==(const Start&, const Start&) = default;
 };
 using Request = std::variant<Open, Mount, Unmount, Start>;
 
 std::string encode_request(const Request& request);
 /// Accepts only what `encode_request` produces, with plain paths below the system worker's home
-/// directory and the names of GPU device nodes. Safe with any bytes.
+/// directory and the names of GPU device nodes. A graft's target and kept paths may lie anywhere.
+/// Safe with any bytes.
 std::optional<Request> decode_request(std::string_view packet);
 
 /// A successful response has a number: a process ID, or 0.

@@ -7,9 +7,10 @@
 /// trust the worker. See docs/internals/helper.md.
 namespace gpl::helper {
 
-/// Serves the socket of a Start request, in a process that is no longer privileged. Must not
-/// return.
-using ServeAsJob = void (*)(Role role, posix::Fd socket);
+/// Serves the socket of a Start request, in a process with the IDs of a supervisor. With a graft,
+/// that process can still mount, and must call posix::drop_privileges before it reads from the
+/// socket. Must not return.
+using ServeAsJob = void (*)(const Start& request, posix::Fd socket);
 
 /// Serves one connection of the peer or the keeper, until it is closed and all processes that it
 /// started have ended. SIGTERM is passed on to the connected process, which then ends its jobs.

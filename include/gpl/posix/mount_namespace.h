@@ -10,8 +10,8 @@
 namespace gpl::posix {
 
 /// Moves this single-threaded process into a new mount namespace, which still receives the
-/// machine's later mounts. A process that is not root also gets a user namespace that keeps its
-/// IDs. Returns false if the system does not allow this.
+/// machine's later mounts. A process that is neither root nor a supervisor also gets a user
+/// namespace that keeps its IDs. Returns false if the system does not allow this.
 bool enter_mount_namespace();
 
 /// Succeeds if other processes can use this one's mounts as their Command::view.
@@ -30,7 +30,8 @@ struct DirectoryGraft {
   std::vector<std::string> kept = {};  ///< directories that stay visible at their paths
 };
 /// Moves this single-threaded process into a copy of the mount namespace of the process `view`, or
-/// of its own for 0, and mounts the directory there. Returns false with errno.
+/// of its own for 0, and mounts the directory there. Returns false with errno, and the process
+/// must then exit. A supervisor relies on /proc and /sys, so it fails if the graft reaches those.
 bool enter_grafted_namespace(pid_t view, const DirectoryGraft& graft);
 
 // The following functions are for a process that has entered its own mount namespace.

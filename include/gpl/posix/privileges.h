@@ -27,8 +27,10 @@ std::vector<gid_t> supplementary_groups();
 std::optional<JobAccount> account_at_other_end(int socket);
 
 /// Turns a root process into a supervisor permanently. Refuses root's IDs. Returns false with errno
-/// set, and the process must then exit.
-bool become_supervisor(const JobAccount& worker, const JobAccount& job);
+/// set, and the process must then exit. With `can_mount`, it keeps the capabilities that
+/// enter_grafted_namespace needs, until drop_privileges. They give no access to files.
+bool become_supervisor(const JobAccount& worker, const JobAccount& job, bool can_mount);
+bool is_supervisor();
 /// Makes a supervisor an ordinary process of the job's account, and leaves others as they are. Safe
 /// between vfork and exec.
 bool leave_worker_account();

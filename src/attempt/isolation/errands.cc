@@ -69,7 +69,7 @@ posix::Fd start_errand(JobNamespace& space, ErrandWords words) {
   if (!response.ok() || !posix::write_all(request.get(), pack_errand(words)).ok() ||
       !posix::send_packet(own.get(), "e", posix::Blocking::no,
                           {request.get(), response.value().write.get()}) ||
-      !space.start(helper::Role::errand, other.get()).ok())
+      !space.start({helper::Role::errand}, other.get()).ok())
     return {};
   return std::move(response.value().read);
 }
@@ -183,8 +183,8 @@ void serve_errand(int socket) {
 
 }  // namespace
 
-void serve_as_job(helper::Role role, posix::Fd socket) {
-  if (role == helper::Role::guard) run_isolated_guard(std::move(socket));
+void serve_as_job(const helper::Start& request, posix::Fd socket) {
+  if (request.role == helper::Role::guard) run_isolated_guard(std::move(socket), request.graft);
   posix::set_process_title("gpl-errand");
   serve_errand(socket.get());
   ::_exit(0);

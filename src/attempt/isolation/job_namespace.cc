@@ -138,8 +138,8 @@ void JobNamespace::send_unmount(const std::string& path) {
                      posix::Blocking::yes);
 }
 
-Result<pid_t> JobNamespace::start(helper::Role role, int socket) {
-  return call(helper::Start{role}, {socket});
+Result<pid_t> JobNamespace::start(const helper::Start& request, int socket) {
+  return call(request, {socket});
 }
 
 Result<std::unique_ptr<MountSet>> MountSet::create(std::shared_ptr<JobNamespace> space,

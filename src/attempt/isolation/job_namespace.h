@@ -43,7 +43,7 @@ class JobNamespace {
   void unmount(const std::string& path);
 
   /// Starts a process of the account that serves the other end of `socket`.
-  Result<pid_t> start(helper::Role role, int socket);
+  Result<pid_t> start(const helper::Start& request, int socket);
 
  private:
   struct Mounted {

@@ -12,6 +12,7 @@
 #include "gpl/core/text.h"
 #include "gpl/core/utf8.h"
 #include "gpl/posix/mount_namespace.h"
+#include "gpl/posix/privileges.h"
 #include "gpl/probe/emulators.h"
 #include "gpl/probe/machine.h"
 #include "gpl/probe/python_env.h"
@@ -278,7 +279,7 @@ PeerOffer probe_offer(const config::Configuration& configuration, const Lending&
   offer.host.libc = probe::libc_version();
   offer.host.emulated_architectures = probe::find_emulated_architectures();
   static const bool can_mount = posix::can_create_mounts();
-  offer.host.can_mount = can_mount;
+  offer.host.can_mount = can_mount || posix::isolates_jobs();
   offer.environments = std::move(found.environments);
   offer.problems = std::move(found.problems);
   offer.labels = lending.labels;

@@ -1,15 +1,16 @@
 #include <fcntl.h>
 #include <sched.h>
 #include <sys/mount.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <filesystem>
 #include <map>
 
+#include "gpl/core/text.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/mount_namespace.h"
 #include "gpl/posix/privileges.h"
@@ -64,11 +65,7 @@ bool replace_parent_of(const GraftPath& point) {
 }
 
 bool enter_copy_of_namespace(pid_t view) {
-  if (view == 0) {
-    // The guard of an isolated job is not dumpable, so it could not write its own ID maps.
-    return leave_worker_account() && ::prctl(PR_SET_DUMPABLE, 1, 0, 0, 0) == 0 &&
-           enter_mount_namespace() && keeps_root_on_entry();
-  }
+  if (view == 0) return enter_mount_namespace() && keeps_root_on_entry();
   const Fd users(::open(proc_path(view, "ns/user").c_str(), O_RDONLY | O_CLOEXEC));
   const Fd mounts(::open(proc_path(view, "ns/mnt").c_str(), O_RDONLY | O_CLOEXEC));
   // EINVAL means that the process is in this user namespace already.
@@ -76,21 +73,29 @@ bool enter_copy_of_namespace(pid_t view) {
          ::setns(mounts.get(), CLONE_NEWNS) == 0 && ::unshare(CLONE_NEWNS) == 0;
 }
 
-}  // namespace
-
-bool can_create_mounts() {
-  if (!check_view_support().ok()) return false;
-  const pid_t child = ::fork();
-  if (child == 0) ::_exit(enter_copy_of_namespace(0) ? 0 : 1);
-  int status = 1;
-  while (child > 0 && ::waitpid(child, &status, 0) < 0 && errno == EINTR) {
-  }
-  return status == 0;
+/// Only a remount works before Linux 5.12, but it would let a supervisor clear a mount's flags.
+bool make_read_only(const std::string& path) {
+  mount_attr attributes = {};
+  attributes.attr_set = MOUNT_ATTR_RDONLY;
+  return is_supervisor()
+             ? ::mount_setattr(AT_FDCWD, path.c_str(), 0, &attributes, sizeof attributes) == 0
+             : ::mount(nullptr, path.c_str(), nullptr,
+                       MS_REMOUNT | MS_BIND | MS_RDONLY | MS_NOSUID | MS_NODEV, nullptr) == 0;
 }
 
-bool enter_grafted_namespace(pid_t view, const DirectoryGraft& graft) {
-  errno = ENOTSUP;
-  if (!check_view_support().ok() || !enter_copy_of_namespace(view)) return false;
+/// Counts the mounts at and below /proc and /sys. Returns 0 after an error.
+std::ptrdiff_t count_kernel_mounts(const Fd& proc) {
+  constexpr std::size_t max_table_bytes = std::size_t{64} << 20U;
+  const std::string table =
+      read_file_at(proc.get(), "self/mountinfo", max_table_bytes).value_or("");
+  return std::ranges::count_if(split(table, '\n'), [](std::string_view line) {
+    const std::vector<std::string_view> fields = split(line, ' ');
+    const std::string point = fields.size() > 4 ? std::string(fields[4]) + "/" : "";
+    return point.starts_with("/proc/") || point.starts_with("/sys/");
+  });
+}
+
+bool mount_graft(const DirectoryGraft& graft) {
   // The parents of the source stand in for the missing parents of the same names.
   GraftPath source = graft.source;
   GraftPath target = graft.target;
@@ -118,9 +123,31 @@ bool enter_grafted_namespace(pid_t view, const DirectoryGraft& graft) {
     if (!attach_directory(real, path)) return false;
   }
   // A write to the tmpfs would be lost.
-  return !needs_tmpfs ||
-         ::mount(nullptr, covered.c_str(), nullptr,
-                 MS_REMOUNT | MS_BIND | MS_RDONLY | MS_NOSUID | MS_NODEV, nullptr) == 0;
+  return !needs_tmpfs || make_read_only(covered);
+}
+
+}  // namespace
+
+bool can_create_mounts() {
+  if (!check_view_support().ok()) return false;
+  const pid_t child = ::fork();
+  if (child == 0) ::_exit(enter_copy_of_namespace(0) ? 0 : 1);
+  int status = 1;
+  while (child > 0 && ::waitpid(child, &status, 0) < 0 && errno == EINTR) {
+  }
+  return status == 0;
+}
+
+bool enter_grafted_namespace(pid_t view, const DirectoryGraft& graft) {
+  // Links can lead any path of the graft into /proc or /sys, so the result is checked instead.
+  const Fd proc = is_supervisor() ? hold_directory("/proc") : Fd();
+  const std::ptrdiff_t before = is_supervisor() ? count_kernel_mounts(proc) : 0;
+  errno = ENOTSUP;
+  if (!check_view_support().ok() || !enter_copy_of_namespace(view) || !mount_graft(graft))
+    return false;
+  if (!is_supervisor() || (before > 0 && count_kernel_mounts(proc) == before)) return true;
+  errno = EPERM;
+  return false;
 }
 
 }  // namespace gpl::posix

@@ -13,6 +13,7 @@
 
 #include "gpl/posix/fd.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/privileges.h"
 
 namespace gpl::posix {
 namespace {
@@ -23,8 +24,10 @@ bool write_setting(const char* path, const std::string& text) {
 }
 
 /// Root would lose its rights in a user namespace.
+bool needs_user_namespace() { return ::geteuid() != 0 && !is_supervisor(); }
+
 bool unshare_mounts() {
-  if (::geteuid() == 0) return ::unshare(CLONE_NEWNS) == 0;
+  if (!needs_user_namespace()) return ::unshare(CLONE_NEWNS) == 0;
   const std::string user = std::to_string(::geteuid());
   const std::string group = std::to_string(::getegid());
   return ::unshare(CLONE_NEWUSER | CLONE_NEWNS) == 0 &&
@@ -85,7 +88,7 @@ void adopt_ssh_settings() {
 bool enter_mount_namespace() {
   if (!unshare_mounts() || ::mount(nullptr, "/", nullptr, MS_REC | MS_SLAVE, nullptr) != 0)
     return false;
-  if (::geteuid() != 0) adopt_ssh_settings();
+  if (needs_user_namespace()) adopt_ssh_settings();
   return true;
 }
 

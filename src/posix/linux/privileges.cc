@@ -18,9 +18,10 @@
 namespace gpl::posix {
 namespace {
 
-bool clear_capabilities() {
+bool set_capabilities(std::uint32_t kept) {
   __user_cap_header_struct header{_LINUX_CAPABILITY_VERSION_3, 0};
   __user_cap_data_struct data[2] = {};
+  data[0].effective = data[0].permitted = kept;
   return ::syscall(SYS_capset, &header, data) == 0;
 }
 
@@ -36,7 +37,7 @@ bool has_privileges(pid_t process) {
 }
 
 void drop_privileges() {
-  if (!clear_capabilities()) std::abort();
+  if (!set_capabilities(0)) std::abort();
 }
 
 std::optional<JobAccount> account_at_other_end(int socket) {
@@ -50,7 +51,9 @@ std::optional<JobAccount> account_at_other_end(int socket) {
   return JobAccount{peer.value().uid, peer.value().gid, std::move(groups)};
 }
 
-bool become_supervisor(const JobAccount& worker, const JobAccount& job) {
+bool become_supervisor(const JobAccount& worker, const JobAccount& job, bool can_mount) {
+  // setns needs both.
+  constexpr std::uint32_t for_mounts = 1U << CAP_SYS_ADMIN | 1U << CAP_SYS_CHROOT;
   errno = EPERM;
   if (!std::ranges::all_of(
           std::initializer_list<std::uint32_t>{worker.uid, worker.gid, job.uid, job.gid},
@@ -59,13 +62,18 @@ bool become_supervisor(const JobAccount& worker, const JobAccount& job) {
     return false;
   return ::syscall(SYS_setgroups, job.groups.size(), job.groups.data()) == 0 &&
          ::syscall(SYS_setresgid, worker.gid, job.gid, worker.gid) == 0 &&
-         ::syscall(SYS_setresuid, worker.uid, job.uid, worker.uid) == 0 && clear_capabilities() &&
+         ::prctl(PR_SET_KEEPCAPS, 1, 0, 0, 0) == 0 &&
+         ::syscall(SYS_setresuid, worker.uid, job.uid, worker.uid) == 0 &&
+         ::prctl(PR_SET_KEEPCAPS, 0, 0, 0, 0) == 0 &&
+         set_capabilities(can_mount ? for_mounts : 0) &&
          ::prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 && ::prctl(PR_SET_DUMPABLE, 0, 0, 0, 0) == 0;
 }
 
+bool is_supervisor() { return ::getuid() != ::geteuid(); }
+
 bool leave_worker_account() {
+  if (!is_supervisor()) return true;
   const uid_t uid = ::geteuid();
-  if (::getuid() == uid) return true;
   const gid_t gid = ::getegid();
   return ::syscall(SYS_setresgid, gid, gid, gid) == 0 &&
          ::syscall(SYS_setresuid, uid, uid, uid) == 0;

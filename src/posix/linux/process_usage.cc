@@ -9,6 +9,7 @@
 
 #include "gpl/core/text.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/privileges.h"
 #include "posix/linux/procfs.h"
 
 namespace gpl::posix {
@@ -57,10 +58,9 @@ std::uint64_t count_oom_kills() {
 OomScore::OomScore() {
   // The file belongs to root unless the process is dumpable. A job's supervisor must not stay so:
   // between vfork and exec, it shares its memory with a process that the job could trace.
-  const bool is_supervisor = ::getuid() != ::geteuid();
-  if (is_supervisor) ::prctl(PR_SET_DUMPABLE, 1, 0, 0, 0);
+  if (is_supervisor()) ::prctl(PR_SET_DUMPABLE, 1, 0, 0, 0);
   file_.reset(::open("/proc/self/oom_score_adj", O_RDWR | O_CLOEXEC));
-  if (is_supervisor) ::prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
+  if (is_supervisor()) ::prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
   own_ = number_in<int>(trimmed(read_bytes(file_.get(), 16).value_or(""))).value_or(0);
 }
 

@@ -45,7 +45,8 @@ Result<Fd> JobMounts::watch_account_entries() { return check_view_support().erro
 bool has_privileges(pid_t) { return false; }
 void drop_privileges() {}
 std::optional<JobAccount> account_at_other_end(int) { return std::nullopt; }
-bool become_supervisor(const JobAccount&, const JobAccount&) { return false; }
+bool become_supervisor(const JobAccount&, const JobAccount&, bool) { return false; }
+bool is_supervisor() { return false; }
 bool leave_worker_account() { return true; }
 
 void enter_supervisor_cgroup(const JobAccount&) {}
