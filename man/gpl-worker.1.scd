@@ -402,6 +402,8 @@ Keep that range free. Its jobs have these rights:
 - They can run *gpl* as their owner, but never as an administrator.
 - They cannot read the worker's keys and state, or other owners' files, output, secrets and memory.
   Set-user-ID programs gain no privileges.
+- They run at their project's path without a user namespace; see ABSOLUTE PATHS in *gpl-run*(1).
+  Their files can thus appear at any path outside _/proc_ and _/sys_, but only to themselves.
 - They share the network, _/tmp_, _/dev/shm_, disk space and the process list.
 
 Jobs run in an instance of _gpl-helper@.service_, the only part that runs as root. Settings
