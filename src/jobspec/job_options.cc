@@ -479,10 +479,8 @@ constexpr JobOption declared_options[] = {
      {JobTrait::nodes}},
     {{"out", Kind::list, "PATTERN", files_group,
       "download only the changes that match this glob (repeatable), or none with ''. The default "
-      "is "
-      "every change, but nothing for a grid or a function. A path without wildcards must exist "
-      "when "
-      "the job has succeeded",
+      "is every change, but nothing for a grid or a function. A path without wildcards must exist "
+      "when the job has succeeded",
       0, "download only the matching output files"},
      Type::text,
      in_run | in_functions | in_file,

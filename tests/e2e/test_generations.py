@@ -104,7 +104,7 @@ def test_a_job_that_succeeded_has_no_previous_generation(node):
 
 
 def test_a_job_without_a_checkpoint_can_be_resumed_from_its_files(node):
-    ok(node, "run", *shell("mkdir ck; echo 1 | tee other > ck/step"))
+    ok(node, "run", "--out", "", *shell("mkdir ck; echo 1 | tee other > ck/step"))
     assert ok(node, "attach", ok(node, "rerun", "--resume", "--checkpoint", "ck", "last", *shell(SHOW))) == "ck/step:1"
 
 

@@ -185,8 +185,17 @@ def test_a_named_path_must_exist_when_the_job_has_succeeded(anywhere):
 
 
 def test_each_task_of_a_grid_must_have_the_named_path(run):
-    assert "task 1 did not write" in sh(run, "[ {n} = 2 ] || touch m", "--grid", "n=1,2", "--out", "m", code=125)
+    assert "1 of 2 tasks failed (1)" in sh(run, "[ {n} = 2 ] || touch m", "--grid", "n=1,2", "--out", "m", code=125)
     sh(run, "[ $GPL_TASK_ID = 1 ] || touch m", "--array", "0-1", "--out", "m")
+    assert "did not write 'other'" in sh(run, "true", "--array", "0-1", "--out", "other", code=125)
+
+
+def test_a_missing_path_fails_the_job_and_those_after_it(run, peer):
+    job = ok(run, "submit", "--out", "d/model", "--", "mkdir", "d")
+    later = ok(run, "submit", "--after", job, "--", "true")
+    assert run("wait", job).returncode == 125 and run("wait", later).returncode != 0
+    assert b"did not write 'd/model'" in run("logs", job).stderr
+    ok(run, "wait", ok(run, "rerun", job, "--", "true"))
 
 
 def test_a_later_job_cannot_write_into_the_copy_of_an_earlier_one(run, peer):
@@ -215,3 +224,5 @@ def test_a_machine_with_the_role_worker_changes_no_input_unasked(gpl):
         assert contents(home) == {"code": "new", "model": "new"}
         sh(home, "printf newer > code", *there, "--out", "code")
         assert contents(home)["code"] == "newer"
+        assert "changed your code" in sh(home, "printf more > code.gpl-append-5", *there, code=125)
+        assert contents(home) == {"code": "newer", "model": "new"}

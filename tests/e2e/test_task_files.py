@@ -154,7 +154,8 @@ def test_a_repair_keeps_skipped_outputs_but_not_files_that_the_user_deleted(node
 def test_a_task_that_omits_its_output_is_named(node):
     write(node, {"in/a.txt": "a", "in/b.txt": ""})
     done = node("run", *EACH, *shell("[ ! -s {} ] || cp {} out/{stem}.up"))
-    assert done.returncode == 125 and b"task 1 did not write 'out/b.up'" in done.stderr and b".1'" in done.stderr
+    assert done.returncode == 125 and b".1'" in done.stderr
+    assert b"did not write 'out/b.up'" in node("logs", "last").stderr
     assert b"did not write" not in node("run", *EACH, *shell("cp {} out/{stem}.up"), check=True).stderr
     os.remove(node.place.work / "in/a.txt")
     assert b"'in/a.txt' no longer exists" in node("rerun", "last").stderr

@@ -162,7 +162,6 @@ client::Attachment attachment_of(const JobDescription& job, std::string here, co
   attachment.targets.out_closed = !to_err && (call.closed_stdio >> STDOUT_FILENO & 1U) != 0;
   attachment.on_terminal = !options.has("quiet") && ::isatty(STDERR_FILENO) != 0;
   attachment.is_retried = job.retries > 0;
-  attachment.line_use = *job.line_use;
   attachment.has_checkpoint = static_cast<bool>(job.checkpoint);
   attachment.follows_links = options.has("follow-links");
   attachment.on_loss = job.on_loss;
@@ -367,9 +366,6 @@ int run(Call& call) {
   attachment.typed_outputs = request.value().typed_outputs;
   attachment.downloads_changes = asked.downloads_changes;
   attachment.required_outputs = asked.required_outputs;
-  if (const auto lines = asked.attachments.find(attempt::lines_path);
-      lines != asked.attachments.end())
-    attachment.lines = lines->second;
   if (const auto rows = asked.attachments.find(attempt::grid_path); rows != asked.attachments.end())
     if (Status loaded = client::decode_grid_rows(rows->second, *attachment.targets.grid);
         !loaded.ok())
@@ -418,7 +414,10 @@ int attach(Call& call) {
       std::filesystem::equivalent(spec.folder, attachment.target_folder, missing);
   attachment.downloads_changes =
       attachment.is_submitted_directory && *spec.downloads_changes && spec.outputs.empty();
-  if (*spec.required_outputs) attachment.required_outputs = **spec.required_outputs;
+  // The job that it resumes may have written them.
+  if (*spec.required_outputs &&
+      !(job.description->checkpoint && *job.description->checkpoint->resumes))
+    attachment.required_outputs = **spec.required_outputs;
   // Who began it has the input; but anybody may type at a terminal.
   attachment.spec.offers_stdin = false;
   attachment.spec.pass_stdin =

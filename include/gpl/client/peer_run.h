@@ -31,16 +31,13 @@ struct Attachment {
   std::function<void(JobId)> on_submitted;  ///< may be empty
   bool follows_links = false;
   bool has_checkpoint = false;
-  bool cancels_on_interrupt = false;       ///< instead of passing SIGINT and SIGTERM to the job
-  bool ends_with_client = false;           ///< it cannot be detached, and SIGHUP cancels it
-  bool is_own = true;                      ///< this user chose its --out patterns
-  std::vector<std::string> typed_outputs;  ///< see SubmissionRequest
-  bool is_submitted_directory = true;      ///< `target_folder` is where this user submitted it
-  bool downloads_changes = false;          ///< all of them, since there is no --out
-  /// The paths that must exist once the job has succeeded. They may have placeholders.
-  std::vector<std::string> required_outputs;
-  LineUse line_use = LineUse::argument;
-  std::string lines;  ///< the job's attachment, if the caller has it
+  bool cancels_on_interrupt = false;          ///< instead of passing SIGINT and SIGTERM to the job
+  bool ends_with_client = false;              ///< it cannot be detached, and SIGHUP cancels it
+  bool is_own = true;                         ///< this user chose its --out patterns
+  std::vector<std::string> typed_outputs;     ///< see SubmissionRequest
+  bool is_submitted_directory = true;         ///< `target_folder` is where this user submitted it
+  bool downloads_changes = false;             ///< all of them, since there is no --out
+  std::vector<std::string> required_outputs;  ///< see JobSpec
 
   /// Else nobody follows what it writes: only its end is waited for.
   bool takes_output() const { return !shows_progress || !targets.task_folder.empty(); }

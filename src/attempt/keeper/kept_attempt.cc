@@ -11,6 +11,7 @@
 #include "attempt/container_launch.h"
 #include "attempt/gpu_warnings.h"
 #include "attempt/isolation/errands.h"
+#include "attempt/keeper/required_outputs.h"
 #include "attempt/keeper/restarted_logs.h"
 #include "gpl/attempt/actor_socket.h"
 #include "gpl/attempt/docker_lifeline.h"
@@ -32,6 +33,20 @@ constexpr Duration exec_grace = milliseconds(300);
 /// An attempt that ends this soon after its first byte needs no output files.
 constexpr Duration hold_output_for = milliseconds(10);
 constexpr Duration closing_again = milliseconds(50);
+
+/// Returns the JOB:PATH of the input of another name that has the path, or "". A keeper gets no
+/// JobSpec::inputs.
+std::string_view renamed_input_with(const JobSpec& spec, std::string_view path) {
+  for (const std::string_view text : spec.data) {
+    const std::size_t colon = text.find(':');
+    const std::size_t equals = text.rfind("=./");
+    if (colon >= text.find('/') || equals == text.npos) continue;
+    const std::string_view name = text.substr(equals + 3);
+    if (is_at_or_below(path, name) && text.substr(colon + 1, equals - colon - 1) != name)
+      return text.substr(0, equals);
+  }
+  return "";
+}
 
 }  // namespace
 
@@ -64,13 +79,20 @@ void KeptAttempt::report_reads(const std::vector<const Placeholders::Row*>& rows
   const JobSpec& spec = order().description.spec;
   for (const Placeholders::Row* row : rows) {
     const bool is_file = row->kind == Placeholders::Row::Kind::file;
-    const std::string what = (is_file ? "read " : "listed ") + format_unsent(*row);
+    // No answer about this job's own files would send or hide the file of a renamed input.
+    const std::string_view input = renamed_input_with(spec, row->path);
+    const std::string what =
+        (is_file ? "read " : "listed ") +
+        (input.empty() ? format_unsent(*row)
+                       : in_quotes(relative_path(row->path)) +
+                             ", which was withheld from the job of --data " + printable(input) +
+                             ". Repeat that job with the file sent or hidden");
     if (*spec.is_session || spec.terminal) {
       warn("a program has " + what);
       if (running()) placeholders_->abandon(*row);
     } else if (!std::exchange(has_read_withheld_, true)) {
       tell_user("the job was stopped, because it " + what);
-      abort(Exited{125, placeholders_->pattern_for(*row)});
+      abort(Exited{125, input.empty() ? placeholders_->pattern_for(*row) : ""});
     }
   }
 }
@@ -396,6 +418,12 @@ bool KeptAttempt::take_rest(Moment now) {
   if (!std::exchange(has_explained_, true)) {
     if (placeholders_) report_reads(placeholders_->finish());
     explain_failure();
+    if (const std::string path =
+            outcome() == Outcome{Exited{0}} ? find_missing_output(order(), mounts()) : "";
+        !path.empty()) {
+      tell_user("the command did not write " + in_quotes(path) + ", which --out names");
+      fail_if_successful();
+    }
     placeholders_.reset();  // Their descriptors must not be the last users of an overlay.
   }
   if (const std::string notice = take_kill_notice(); !notice.empty()) tell_user(notice);

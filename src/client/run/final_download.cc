@@ -2,10 +2,11 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <filesystem>
 #include <map>
 #include <set>
 
-#include "client/run/required_outputs.h"
 #include "gpl/artifact/appended_text.h"
 #include "gpl/artifact/path_patterns.h"
 #include "gpl/client/delivered_files.h"
@@ -37,24 +38,34 @@ PathSet find_contested_paths(const JobFiles& files) {
 /// Returns the local files that the job received and then changed or deleted. If the source cannot
 /// be listed, every local file counts as received.
 PathSet find_changed_inputs(JobFiles& files, const std::string& target) {
-  std::map<std::string_view, const wire::ResultFile*> changed;
-  for (const auto* rows : {&files.listed(), &files.removed(), &files.made_directories()})
-    for (const wire::ResultFile& file : *rows)
-      if (struct stat status{};
-          ::lstat((target + "/" + relative_path(file.path)).c_str(), &status) == 0)
-        changed.emplace(file.path, &file);
+  // Also by their real paths, because a worker could reach a file through a link or a parent.
+  std::multimap<std::string, const wire::ResultFile*> changed;
+  std::error_code error;
   PathSet paths;
-  for (const auto& [path, file] : changed)
-    if (*file->is_removed || files.source() == nullptr) paths.insert(relative_path(path));
-  if (changed.size() == paths.size()) return paths;
-  for (const wire::ResultFile& input : files.source()->listed()) {
-    const auto at = changed.find(input.path);
-    if (at == changed.end()) continue;
-    const wire::ResultFile& file = *at->second;
-    if (!*file.stored || !*input.stored || (*file.stored)->content != (*input.stored)->content ||
-        file.mode != input.mode)
-      paths.insert(relative_path(input.path));
-  }
+  for (const auto* rows : {&files.listed(), &files.removed(), &files.made_directories()})
+    for (const wire::ResultFile& file : *rows) {
+      const std::string path = artifact::changed_path(file.path);
+      const std::filesystem::path local = target + "/" + relative_path(path);
+      struct stat status = {};
+      const bool exists = ::lstat(local.c_str(), &status) == 0;
+      if (!exists && errno != ENOTDIR) continue;
+      // A file in the place of a directory, or the reverse, implies a deletion.
+      if (!exists || *file.is_removed || (S_ISDIR(status.st_mode) && !file.is_folder) ||
+          files.source() == nullptr) {
+        paths.insert(relative_path(path));
+        continue;
+      }
+      changed.emplace(path, &file);
+      if (const auto parent = std::filesystem::canonical(local.parent_path(), error); !error)
+        changed.emplace(stored_path_at(target, (parent / local.filename()).native()), &file);
+    }
+  if (changed.empty()) return paths;
+  for (const wire::ResultFile& input : files.source()->listed())
+    for (auto [at, end] = changed.equal_range(input.path); at != end; ++at)
+      if (const wire::ResultFile& file = *at->second;
+          file.path != input.path || !*file.stored || !*input.stored ||
+          (*file.stored)->content != (*input.stored)->content || file.mode != input.mode)
+        paths.insert(relative_path(artifact::changed_path(file.path)));
   return paths;
 }
 
@@ -89,8 +100,9 @@ Results download_changes(JobFiles& files, JobId job, const Attachment& attachmen
   const JobSpec& spec = attachment.spec;
   const artifact::PathPatterns declared(with_equivalent_patterns(spec.outputs));
   const auto selects = [&](const std::string& path) {
-    return attachment.downloads_changes ? !staying.contains(path)
-                                        : declared.matches(artifact::changed_path(path));
+    return attachment.downloads_changes
+               ? !staying.contains(path) && !staying.contains(artifact::changed_path(path))
+               : declared.matches(artifact::changed_path(path));
   };
   const artifact::Sparing sparing = final_sparing(job, attachment, files);
   TreeChanges changes(files, attachment.target_folder, sparing, selects, deletes);
@@ -120,18 +132,36 @@ Results download_changes(JobFiles& files, JobId job, const Attachment& attachmen
   return results;
 }
 
-/// A pattern with a wildcard need not match. Neither need the path of a call, because a call that
-/// raised an exception is a job that succeeded.
-void warn_of_unmatched_patterns(const Attachment& attachment, const JobFiles& files,
-                                const Voice& voice) {
-  for (const std::string& pattern : attachment.typed_outputs) {
-    if (!attachment.spec.calls && pattern.find_first_of("*?[") == pattern.npos) continue;
-    const artifact::PathPatterns spellings(with_equivalent_patterns({pattern}));
-    if (std::ranges::none_of(files.listed(), [&](const wire::ResultFile& file) {
-          return spellings.matches(artifact::changed_path(file.path));
-        }))
-      voice.complain("--out '" + relative_path(pattern) + "' matches no new or changed file");
+/// Reports each --out that matches no change. Returns false if that leaves the user without a
+/// required path, or with only an earlier result. The worker cannot tell the latter, nor judge a
+/// path that tasks, nodes or attempts share.
+bool check_named_outputs(const Attachment& attachment, const JobFiles& files, JobId job,
+                         const Voice& voice) {
+  const JobSpec& spec = attachment.spec;
+  const auto any_matches = [&](const std::vector<std::string>& patterns) {
+    const artifact::PathPatterns spellings(with_equivalent_patterns(patterns));
+    const auto matches = [&](const wire::ResultFile& file) {
+      return spellings.matches(artifact::changed_path(file.path));
+    };
+    return std::ranges::any_of(files.listed(), matches) ||
+           std::ranges::any_of(files.made_directories(), matches);
+  };
+  bool is_whole = true;
+  for (const std::string& output : attachment.required_outputs) {
+    // A placeholder is a wildcard in `outputs`.
+    if (!std::ranges::contains(spec.outputs, output) || any_matches({output})) continue;
+    const std::string path = relative_path(output);
+    struct stat status = {};
+    if (::lstat((attachment.target_folder + "/" + path).c_str(), &status) == 0 &&
+        (!S_ISREG(status.st_mode) || files.listed().empty() || any_matches(spec.outputs)))
+      continue;
+    voice.complain(name_of_job(job) + " did not write " + in_quotes(path) + ", which --out names");
+    is_whole = false;
   }
+  for (const std::string& pattern : attachment.typed_outputs)
+    if ((spec.calls || pattern.find_first_of("*?[") != pattern.npos) && !any_matches({pattern}))
+      voice.complain("--out '" + relative_path(pattern) + "' matches no new or changed file");
+  return is_whole;
 }
 
 void report_kept(const Results& results, const RunReport& report, bool are_contested,
@@ -186,11 +216,8 @@ Results settle_files(Session& session, const RunReport& report, const Attachment
     report_changed_inputs(refused, report.job, voice);
     results.complete = false;
   }
-  if (report.exit_status == 0 && results.caught_signal == 0 && files.lacking().empty() &&
-      !check_required_outputs(session, report.job, attachment, files, voice))
-    results.complete = false;
-  if (report.exit_status == 0 && results.complete)
-    warn_of_unmatched_patterns(attachment, files, voice);
+  if (report.exit_status == 0 && results.complete && files.lacking().empty())
+    results.complete = check_named_outputs(attachment, files, report.job, voice);
   // The outcome of a lost job already names the machine, and no files were named.
   const bool is_known = spec.outputs.empty() && !files.missing().empty() &&
                         std::ranges::all_of(files.missing(), [](const wire::MissingFiles& row) {

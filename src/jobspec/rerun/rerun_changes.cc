@@ -143,6 +143,7 @@ Status prepare_command(JobRequest& request, cli::ParsedOptions& options, const R
     return Error{Code::invalid, "the command must start with the job's batch script, " +
                                     in_quotes(spec.command.front())};
   if (!is_same_program && !*request.job.requirement.image) *request.job.requirement.built_for = {};
+  if (!is_same_program) *spec.required_outputs = {};
   spec.has_long_command = false;
   request.attachments.erase(std::string(attempt::command_path));
   return success();
