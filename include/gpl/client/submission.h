@@ -91,7 +91,7 @@ class Submission {
  private:
   explicit Submission(SubmissionRequest request) : request_(std::move(request)) {}
   Status take_data(Session& session, const Voice& voice);
-  Status withhold_files();
+  Status withhold_files(Session& session);
   Status attach_long_command();
   Status make_temp_folder();
   Status take_python();

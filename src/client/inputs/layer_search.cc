@@ -1,13 +1,18 @@
 #include "client/inputs/layer_search.h"
 
+#include <fcntl.h>
+
 #include <algorithm>
 
+#include "gpl/artifact/manifest.h"
+#include "gpl/attempt/temp_folder.h"
 #include "gpl/client/fetch.h"
 #include "gpl/client/job_choice.h"
 #include "gpl/client/job_grid.h"
 #include "gpl/core/grid.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
+#include "gpl/posix/file.h"
 
 namespace gpl::client {
 namespace {
@@ -112,7 +117,42 @@ Result<InputLayers> all_layers(Session& session, const JobInput& input) {
   return all;
 }
 
+Result<std::string> fetch_withheld_list(Session& session, JobId job) {
+  const std::string name(withheld_list);
+  Result<JobFiles> files =
+      JobFiles::ask(session, {.job = job, .task = std::nullopt, .source = true, .below = name});
+  if (!files.ok()) return files.error();
+  const auto directory = attempt::TempFolder::make_at(attempt::TempFolder::plan());
+  if (!directory.ok()) return directory.error();
+  const auto delivered = files.value().bring(files.value().entries(), directory.value().path());
+  if (!delivered.ok()) return delivered.error();
+  if (!delivered.value().failed.empty())
+    return Error{Code::io, "the list " + delivered.value().failed.front().reason};
+  return posix::read_file_at(AT_FDCWD, directory.value().path() + "/" + name,
+                             artifact::max_manifest_bytes);
+}
+
 }  // namespace
+
+Result<std::vector<artifact::WithheldRow>> find_withheld(Session& session, const JobInput& input) {
+  std::vector<artifact::WithheldRow> rows;
+  if (input.name == input.path) return rows;
+  const Result<JobDescription> job = describe_producer(session, input.job);
+  if (!job.ok() || !*layout_of(job.value().spec).withholds ||
+      (grid_of(job.value()) != nullptr && !is_one_task(*input.tasks) && !*input.is_by_task))
+    return rows;
+  Result<std::string> list = fetch_withheld_list(session, input.job);
+  // A single output file does not depend on the job's source.
+  if (!list.ok() && !input.layers->empty())
+    return Error{list.error().code, "--data: cannot tell which files were withheld from " +
+                                        name_of_job(input.job) + ": " + list.error().message};
+  for (artifact::WithheldRow& row : artifact::decode_withheld(std::move(list).value_or("")))
+    if (row.link == 0 && is_at_or_below(row.path, input.path)) {
+      row.path.replace(0, input.path.size(), input.name);
+      rows.push_back(std::move(row));
+    }
+  return rows;
+}
 
 Status find_layers(Session& session, JobInput& input, const wire::JobSummary& producer) {
   Result<InputLayers> layers = all_layers(session, input);

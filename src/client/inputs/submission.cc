@@ -15,6 +15,7 @@
 #include "client/environments/python_files.h"
 #include "client/environments/tool_environment.h"
 #include "client/environments/unsent_environments.h"
+#include "client/inputs/layer_search.h"
 #include "client/inputs/producer.h"
 #include "client/inputs/task_files.h"
 #include "client/inputs/tree_upload.h"
@@ -187,7 +188,7 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
                     voice);
   if (Status taken = submission.take_data(session, voice); !taken.ok())
     return std::move(taken).error();
-  if (Status withheld = submission.withhold_files(); !withheld.ok()) return withheld.error();
+  if (Status withheld = submission.withhold_files(session); !withheld.ok()) return withheld.error();
   notice_project_path(submission.request_, submission.selection_);
   if (Status moved = submission.attach_long_command(); !moved.ok()) return std::move(moved).error();
   if (Status added =
@@ -216,9 +217,15 @@ Status Submission::make_temp_folder() {
   return success();
 }
 
-Status Submission::withhold_files() {
+Status Submission::withhold_files(Session& session) {
   if (request_.skips_directory || !*request_.job.spec.layout) return success();
-  const std::vector<artifact::WithheldRow> rows = decide_fates(request_, selection_);
+  std::vector<artifact::WithheldRow> rows = decide_fates(request_, selection_);
+  for (const JobInput& input : *request_.job.spec.inputs) {
+    const auto inherited = find_withheld(session, input);
+    if (!inherited.ok()) return inherited.error();
+    for (const artifact::WithheldRow& row : inherited.value())
+      if (!std::ranges::contains(rows, row.path, &artifact::WithheldRow::path)) rows.push_back(row);
+  }
   if (rows.empty()) return success();
   (*request_.job.spec.layout)->withholds = true;
   const std::string name(withheld_list);

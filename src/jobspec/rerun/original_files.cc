@@ -29,8 +29,9 @@ Status anchor_new_files(JobRequest& request, const JobSpec& old,
   for (const std::string& path : request.options.all("stage")) {
     const std::string name = client::staged_path_of(here, path);
     if (const auto [level, rest] = split_level(name); rest.empty() || level > project_levels(old))
-      return Error{Code::invalid, "--stage " + in_quotes(path) +
-                                      " is not inside the current directory or its project"};
+      return Error{Code::invalid, in_quotes(path) +
+                                      " is not inside the current directory or its project. Send "
+                                      "it with --data PATH=NAME"};
     request.data.push_back({"", path, name});
   }
   request.job.spec.stage = old.stage;
