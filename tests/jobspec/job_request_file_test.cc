@@ -35,7 +35,7 @@ TEST_CASE("a job file with every key is read") {
   const JobRequest asked = job_of(R"(
 command = ["python", "train.py", "--lr", "0.1"]
 name = "train"
-env = { LR = "0.1", "odd name" = "x" }
+env = { LR = "0.1", "odd.name" = "x" }
 stage = ["data/big.bin"]
 out = ["*.pt", "log.csv"]
 stdin = true
@@ -44,7 +44,7 @@ time_limit = "1h30m"
   JobSpec spec;
   spec.command = {"python", "train.py", "--lr", "0.1"};
   spec.name = "train";
-  spec.env = {{"LR", "0.1"}, {"odd name", "x"}};
+  spec.env = {{"LR", "0.1"}, {"odd.name", "x"}};
   spec.stage = {"data/big.bin"};
   spec.outputs = {"*.pt", "log.csv"};
   spec.pass_stdin = true;

@@ -51,10 +51,6 @@ struct RunReport {
   }
 };
 
-/// Whether one of `patterns` takes `path`: a shell's globs, `*` within a folder's name and `**`
-/// across, `./` in front and '/' at the end allowed; a pattern that takes a folder takes all of it.
-bool matches_any(const std::vector<std::string>& patterns, const std::string& path);
-
 /// Downloads the files that `selects` accepts, and prints which ones it could not. `bring` writes
 /// files to the caller's folder, and sets `caught_signal` if it is interrupted. The functions and
 /// the result get paths in the relative form.

@@ -123,10 +123,6 @@ std::vector<std::string> limit_on_terminal(std::vector<std::string> messages, co
 
 }  // namespace
 
-bool matches_any(const std::vector<std::string>& patterns, const std::string& path) {
-  return artifact::PathPatterns(patterns).matches(path);
-}
-
 Results bring_results(
     std::vector<artifact::Entry> made, const JobSpec& spec,
     const std::function<bool(const std::string&)>& selects,
@@ -231,7 +227,9 @@ void report_withheld(const std::vector<artifact::Withheld>& files, const std::st
     const bool is_abridged =
         paths.size() > max_named || path.find_first_of("*?[\\") != std::string::npos;
     const std::string any_git = relative_path(stored_path(split_level(path).level, "**/.git"));
-    patterns.insert(is_abridged && matches_any({any_git}, path) ? any_git : pattern_argument(path));
+    patterns.insert(is_abridged && artifact::PathPatterns({any_git}).matches(path)
+                        ? any_git
+                        : pattern_argument(path));
   }
   std::vector<std::string> command = {"gpl", "get", selector};
   if (is_source) command.emplace_back("--source");
