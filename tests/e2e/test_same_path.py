@@ -144,6 +144,7 @@ def test_another_machine_needs_no_flag(sh, worker):
 
 def test_a_machine_that_cannot_mount_runs_a_job_that_lacks_the_path(sh):
     assert sh(job(f"echo {sh.top}2/config >&2; pwd -P", "--on restricted")) != sh.directory
+    sh(" && ".join([job("pwd -P > log", "--on restricted")] * 2))
     assert sh(job(f"echo {sh.top}", "--on restricted --no-same-path")) == sh.top
 
 

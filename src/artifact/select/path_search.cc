@@ -21,6 +21,12 @@ constexpr std::size_t max_unpacked_bytes = std::size_t{8} << 20U;
 
 bool continues_name(char c) { return is_alphanumeric(c) || c == '-' || c == '_'; }
 
+/// A copy that is not mounted has the project's path below an attempt's directory.
+bool ends_with_attempt(std::string_view text) {
+  const std::size_t name = text.find_last_not_of("0123456789.") + 1;
+  return text.ends_with("/work") || text.substr(0, name).ends_with("/.at-");
+}
+
 std::string unpack_zstd_start(std::string_view bytes) {
   const std::unique_ptr<ZSTD_DCtx, decltype(&ZSTD_freeDCtx)> context(ZSTD_createDCtx(),
                                                                      ZSTD_freeDCtx);
@@ -55,6 +61,7 @@ bool mentions_path(std::string_view text, std::string_view path, std::string_vie
     if (rest.starts_with('.')) rest.remove_prefix(1);
     if ((rest.empty() || !continues_name(rest.front())) &&
         !(is_short && at > 0 && (continues_name(text[at - 1]) || text[at - 1] == '.')) &&
+        !ends_with_attempt(text.substr(0, at)) &&
         (except.empty() || !text.substr(at).starts_with(except)))
       return true;
   }
