@@ -191,6 +191,8 @@ std::string travel_text(const JobDescription& job, artifact::Selection selection
                         bool as_json) {
   const Boxed<JobPython>& own = job.requirement.python;
   const SizeTree packages = sizes_of(python).at(0);
+  std::erase_if(selection.entries,
+                [](const artifact::Entry& entry) { return entry.path == withheld_list; });
   if (as_json) {
     std::erase_if(selection.entries, [](const artifact::Entry& entry) {
       return entry.type == artifact::EntryType::directory;

@@ -127,8 +127,12 @@ def test_a_dry_run_shows_what_would_travel_and_by_which_rule_the_rest_stays(peer
     done = run("run", *where, "--dry-run", "--", "touch", run.home / "ran")
     rows = [" ".join(line.split()) for line in done.stdout.decode().splitlines()]
     assert done.returncode == 0 and not (run.home / "ran").exists()
-    assert rows[1].endswith(f" 199 {run.work}") and rows[2].endswith(" 100 d2/")
-    assert rows[-2:] == [".gitignore line 3 d0/", "d1/.gplignore line 1 d1/10, d1/13, d1/16, d1/19"]
+    assert "absent d1/.gplignore line 1 d1/10, d1/13, d1/16, d1/19" in rows
+    if where:  # The private queue sends small ignored files.
+        assert rows[1].endswith(f" 299 {run.work}") and not rows[-1].startswith("withheld")
+    else:
+        assert rows[1].endswith(f" 199 {run.work}") and rows[2].endswith(" 100 d2/")
+        assert rows[-1] == "withheld .gitignore line 3 d0/"
     assert not list(peer.state().glob("store/objects/*"))
 
 
@@ -146,7 +150,7 @@ def test_data_as_people_have_them(peer):
     run.bash("cd; mkdir blobs lr=1; echo model > blobs/1; ln -s ../blobs/1 lr=1/m; cd -; ln -s ~/lr=1 .")
     done = run("run", "--data", "lr=1", "--", "cat", "lr=1/m")
     assert (done.stdout, done.stderr) == (b"model\n", b"")
-    assert b"two paths have the name" in run("run", "--data", "a/x", "--data", "b/x", "--", "true").stderr
+    assert b"two paths have the name" in run("run", "--data", "a=x", "--data", "b=x", "--", "true").stderr
     eventually(lambda: run("data", "rm", "lr=1").returncode == 0)
     assert b"Submit the job again" in run("rerun", "--as-it-was", "1", timeout=30).stderr
 
