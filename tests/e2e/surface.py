@@ -221,7 +221,7 @@ def use_without_cluster(survey):
 def use_cluster(survey):
     call, place = survey.call, survey.place
     call("run", "run", "--json", "--out", "c", "--", "sh", "-c", "touch c d")
-    call("submit", "submit", "--json", "--", "sh", "-c", "touch e; exit 3")
+    call("submit", "submit", "--json", "--out", "", "--", "sh", "-c", "touch e; exit 3")
     call("wait-failed", "wait", "--json", "2")
     call("attach", "attach", "--json", "2")
     call("logs", "logs", "2")

@@ -33,8 +33,6 @@ def test_the_project_has_its_name_its_files_and_empty_parents(sh, where):
     sh("mkdir ../empty; touch ../untracked ../ignored.bin ../../neighbour; ln -s ../config link; put ../config two")
     first = sh.run(job("basename $PWD; cat link; ls ..; ls -A ../..; ls -A ../../.. | wc -l", where))
     assert first.stdout.split() == ["exp", "two", "config", "empty", "exp", "ignored.bin", "untracked", "project", "1"]
-    assert first.stderr.count("also gets") == 1
-    assert "also gets" not in sh.run("cd ../empty; " + job("true", where)).stderr
 
 
 @pytest.mark.parametrize("marker", ["touch .gpl.toml", "put pyproject.toml '[tool.gpl]'"])

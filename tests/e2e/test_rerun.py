@@ -53,8 +53,8 @@ def unpack(stream):
     if 0x90 <= tag <= 0x9f or tag == 0xdc:
         return [unpack(stream) for _ in range(integer(2) if tag == 0xdc else tag - 0x90)]
     if 0xc4 <= tag <= 0xc6:
-        # The identity of a directory ends with the times of the boot and of its examination.
-        return re.sub(rb"(\n\d{10}){2}$", b"", stream.read(integer(1 << tag - 0xc4)))
+        # The identity of a directory includes the time at which it was examined, and the machine's addresses.
+        return re.sub(rb"(?s)\n(local|remote)\n.*", b"", stream.read(integer(1 << tag - 0xc4)))
     if 0xcc <= tag <= 0xcf:
         return integer(1 << tag - 0xcc)
     return tag if tag < 0x80 else {0xc0: None, 0xc2: False, 0xc3: True}[tag]
