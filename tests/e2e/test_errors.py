@@ -274,7 +274,7 @@ def test_a_full_disk_under_a_listing_is_told(run):
 
 
 def test_control_characters_of_names_do_not_reach_the_terminal(run):
-    (run.work / "a\x1b[31mred").symlink_to("/no/where")
+    os.mkfifo(run.work / "a\x1b[31mred")
     done = run("run", "--", "true")
     assert b"\x1b" not in done.stderr and b"red" in done.stderr
     done = run("run", "--", "no-such\x1b[31m-program")
