@@ -58,6 +58,7 @@ def test_an_argument_that_is_a_data_path_names_the_copy(node, tmp_path):
 
 def test_a_file_stays_withheld_in_an_input_of_another_name(node):
     write(node, {"d/.env": "KEY=private", "d/plain": "plain"})
-    data = ("--out", "", "--data", node.submit("--", "touch", "d/new") + ":d=e")
+    job = node.submit("--", "touch", "d/new")
+    data = ("--out", "", "--data", f"{job}:d=e")
     assert ok(node, "run", *data, "--", "ls", "-A", "e").split() == [".env", "new", "plain"]
     assert "withheld from the job of --data" in refused(node, "run", *data, "--", "cat", "e/.env", code=125)
