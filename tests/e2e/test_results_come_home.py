@@ -158,7 +158,7 @@ def test_an_interrupted_download_deletes_nothing_and_get_completes_it(run, peer)
 
 def test_appended_text_is_added_once_and_only_to_the_unchanged_file(run):
     write(run, {"log": "one ", ".gplignore": "log\n"})
-    sh(run, "printf two > log.gpl-append-4", "--out", "log")
+    sh(run, "printf two > log.gpl-append-4", "--out", "lo[g]")  # the job has no log itself
     ok(run, "get", "1", "log")
     ok(run, "get", "1", "log", "--into", run.home)
     assert (run.home / "log.gpl-append-4").read_text() == "two"
@@ -166,6 +166,12 @@ def test_appended_text_is_added_once_and_only_to_the_unchanged_file(run):
     assert "log.gpl-append-4 has the text" in sh(run, "printf six > log.gpl-append-4", code=125)
     assert run("get", "2").returncode == 1
     assert contents(run) == {"log": "one two", "log.gpl-append-4": "six", ".gplignore": "log\n"}
+
+
+def test_a_withheld_file_that_was_appended_to_counts_as_written(run, peer):
+    write(run, {".env": "A=1 "})
+    sh(run, 'test -k .env && printf B=2 >> .env', "--out", ".env")
+    assert contents(run) == {".env": "A=1 B=2"}
 
 
 def test_appended_text_passes_the_write_gate(run):
