@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <filesystem>
+#include <functional>
 #include <map>
 
 #include "gpl/core/text.h"
@@ -23,6 +24,17 @@ using GraftPath = std::filesystem::path;
 
 Fd hold_directory(const std::string& path) {
   return Fd(::open(path.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+}
+
+/// Refuses the root directory, because its bind would contain a writable copy of a new root.
+Fd hold_source(const std::string& path) {
+  Fd directory = hold_directory(path);
+  struct stat own = {};
+  struct stat root = {};
+  if (::fstat(directory.get(), &own) != 0 || ::stat("/", &root) != 0 ||
+      (own.st_dev == root.st_dev && own.st_ino == root.st_ino))
+    directory.reset();
+  return directory;
 }
 
 bool bind_with_submounts(const std::string& source, const std::string& target) {
@@ -95,7 +107,7 @@ std::ptrdiff_t count_kernel_mounts(const Fd& proc) {
   });
 }
 
-bool mount_graft(const DirectoryGraft& graft) {
+bool mount_graft(const DirectoryGraft& graft, const std::function<void()>& on_new_root) {
   // The parents of the source stand in for the missing parents of the same names.
   GraftPath source = graft.source;
   GraftPath target = graft.target;
@@ -103,7 +115,7 @@ bool mount_graft(const DirectoryGraft& graft) {
     source = source.parent_path();
     target = target.parent_path();
   }
-  const Fd directory = hold_directory(source);
+  const Fd directory = hold_source(source);
   std::error_code missing;
   const bool has_point = std::filesystem::is_directory(graft.point, missing);
   const std::string covered =
@@ -111,10 +123,11 @@ bool mount_graft(const DirectoryGraft& graft) {
   std::map<std::string, Fd> kept;
   for (const std::string& path : graft.kept)
     if (path.starts_with(covered + "/") && !(graft.target + "/").starts_with(path + "/"))
-      kept[path] = hold_directory(path);
+      kept[path] = hold_source(path);
   const bool needs_tmpfs = target != covered;
   if (needs_tmpfs && !(has_point ? cover_with_tmpfs(covered) : replace_parent_of(graft.point)))
     return false;
+  if (covered == "/") on_new_root();
   if (!attach_directory(directory, target)) return false;
   for (const auto& [path, real] : kept) {
     if (!real.valid()) continue;
@@ -141,11 +154,14 @@ bool can_create_mounts() {
 bool enter_grafted_namespace(pid_t view, const DirectoryGraft& graft) {
   // Links can lead any path of the graft into /proc or /sys, so the result is checked instead.
   const Fd proc = is_supervisor() ? hold_directory("/proc") : Fd();
-  const std::ptrdiff_t before = is_supervisor() ? count_kernel_mounts(proc) : 0;
+  const auto count = [&] { return is_supervisor() ? count_kernel_mounts(proc) : 0; };
+  std::ptrdiff_t before = count();
   errno = ENOTSUP;
-  if (!check_view_support().ok() || !enter_copy_of_namespace(view) || !mount_graft(graft))
+  // A new root directory lacks the mounts that others had covered.
+  if (!check_view_support().ok() || !enter_copy_of_namespace(view) ||
+      !mount_graft(graft, [&] { before = count(); }))
     return false;
-  if (!is_supervisor() || (before > 0 && count_kernel_mounts(proc) == before)) return true;
+  if (!is_supervisor() || (before > 0 && count() == before)) return true;
   errno = EPERM;
   return false;
 }
