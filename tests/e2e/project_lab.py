@@ -58,7 +58,7 @@ class Login(Machine):
                 "setpriv", f"--reuid={self.uid}", f"--regid={self.uid}", "--clear-groups"]
 
     def execute(self, script):
-        done = self.command("sh", "-ec", script, text=True, timeout=600)
+        done = self.command("sh", "-ec", script, text=True, errors="replace", timeout=600)
         return done.returncode, done.stdout, done.stderr
 
 

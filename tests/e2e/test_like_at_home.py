@@ -4,6 +4,7 @@ Otherwise it gives 125, with a remedy that works. No case loses local content.
 PATH_SEEDS is the number of seeds for each kind of worker.
 """
 import os
+import re
 import shlex
 
 import pytest
@@ -66,6 +67,10 @@ def compare(execute, seed, where, can_mount=True):
     # gpl deletes no file that it could not restore.
     kept = {path: before[path] for path in before.keys() & actual.keys() - expected.keys()
             if case.may_be_withheld(path)}
+    # A withheld file that the job has replaced is moved aside.
+    for path in actual:
+        if (original := re.sub(r"\.gpl-L?\d+-local$", "", path)) != path and case.may_be_withheld(original):
+            kept[path] = before[original]
     assert actual == {**expected, **kept}
 
 
