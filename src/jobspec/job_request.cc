@@ -341,6 +341,8 @@ Result<client::SubmissionRequest> submission_of(const JobRequest& asked,
   }
   request.job = asked.job;
   if (asked.downloads_changes) request.job.spec.downloads_changes = true;
+  // A rerun can make a grid of a job that was none.
+  if (grid_of(request.job) != nullptr) request.job.spec.downloads_changes = false;
   if (auto& required = *request.job.spec.required_outputs; !asked.required_outputs.empty())
     (required ? *required : required.emplace()).append_range(asked.required_outputs);
   client::capture_caller(request.job);
