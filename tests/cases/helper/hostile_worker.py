@@ -6,6 +6,7 @@ import os
 import socket
 import subprocess
 import tempfile
+import time
 
 HOME = "/var/lib/gpl"
 VERSION = subprocess.check_output(["gpl", "--version"], text=True).split()[1]
@@ -51,6 +52,28 @@ def run(script):
         return response.read()
 
 
+def status_without_capabilities(pid):
+    deadline = time.monotonic() + 30
+    while True:
+        with open(f"/proc/{pid}/status") as file:
+            if "CapPrm:\t0000000000000000" in (status := file.read()):
+                return status
+        assert time.monotonic() < deadline, status
+        time.sleep(0.01)
+
+
+def is_grafted(*words):
+    """A process that has mounted has the guard as its child. Both must drop their capabilities unasked."""
+    own, other = pair()
+    with own, other:
+        response = ask("guard", "always", *words, files=[other.fileno()])
+        assert response.startswith("+"), response
+        status_without_capabilities(response[1:])
+        guards = subprocess.run(["pgrep", "-P", response[1:]], capture_output=True, text=True).stdout.split()
+        assert all("NoNewPrivs:\t1" in status_without_capabilities(guard) for guard in guards)
+        return bool(guards)
+
+
 connection = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
 connection.connect("/run/gpl-helper.sock")
 
@@ -88,6 +111,25 @@ for request in [("writable", f"{work}/a", "/srv/victim"), ("writable", "/srv/vic
     assert ask(*request).startswith("-"), request
 for path in (f"{work}/plain/link/inner", f"{work}/plain/link"):
     namespace.send(packet("unmount", path))
+
+plain = f"{work}/plain"
+for request in [("errand", "always", plain, "/srv"), ("guard", "always", plain), ("guard", "never", plain, "/srv"),
+                ("guard", "always", "/srv/victim", "/srv"), ("guard", "always", f"{HOME}/../../../etc", "/srv"),
+                ("guard", "always", plain, "/"), ("guard", "always", plain, "srv"),
+                ("guard", "always", plain, "/srv/.."), ("guard", "always", plain, "/srv", "kept")]:
+    own, other = pair()
+    with own, other:
+        assert ask(*request, files=[other.fileno()]).startswith("-"), request
+os.symlink("/proc", f"{plain}/proc")
+os.symlink("/", f"{plain}/root")
+for target in ("/srv", "/srv/victim/made", "/missing/project"):
+    assert is_grafted(plain, target), target
+for source, target in [(f"{plain}/link", "/srv"), (f"{plain}/link/inner", "/srv"), (f"{work}/lower", "/srv"),
+                       (f"{plain}/root", "/missing/project"),
+                       (plain, "/proc"), (plain, "/proc/missing"), (plain, "/sys/fs"), (plain, f"{plain}/proc")]:
+    assert not is_grafted(source, target), (source, target)
+for link in ("proc", "root"):
+    os.remove(f"{plain}/{link}")
 
 status = run("grep -E '^(Uid|Gid|Cap[IPEA]|NoNewPrivs)' /proc/$$/status; "
              f"ls {work}/plain; ls /srv/victim; ls {HOME}/.layers")
