@@ -1844,9 +1844,9 @@ secrets..., time limit?, calls?, terminal?, data..., inputs...+, umask?+,
 batch?+, has long command+, skips empty lines+, port?+, call format+, stop?+,
 sealed+, is session+, worker data...?+, python path?+, is generator+, layout?+,
 omits project files+, needs...+, caller?+, variables tree+, offers stdin+, lacks stdin+,
-downloads changes+, required outputs...+)
-	With _downloads changes_ and no _outputs_, a waiting client downloads every change. It fails if a
-	path in _required outputs_ does not exist when the job has succeeded.
+downloads changes+, required outputs...?+)
+	With _downloads changes_ and no _outputs_, a waiting client downloads every change. A task
+	fails with 125 if its command succeeds without leaving the paths in _required outputs_.
 	Staging: copy, none. Call format: plain, packed, actor, streamed; see *FUNCTIONS*.
 	With _lacks stdin_, a rerun fails if it reads the input that its original had.
 	_Secrets_ are names only. _Folder_ is the submitter's

@@ -1324,11 +1324,13 @@ for appended text. If a file does not arrive, the exit code is 125. Ctrl-C ends 
 - If the job ran on a machine with the role worker, a change to a file that it received needs
   *--out*. Otherwise the file stays as it is, and the exit code is 125.
 
-If a job succeeds, but a path without wildcards that you gave to *--out* does not exist in its
-copy, the exit code is 125. With a placeholder, and in a grid, each task must have its path. A path
-that the job received counts, except a file in a job whose output files all lie outside *--out*.
-The project's defaults are exempt. Only *gpl run* and *gpl attach* check this, so the job's outcome
-is unaffected.
+If the command succeeds, but a path without wildcards that you gave to *--out* does not exist in its
+copy, the task fails with exit code 125. With a placeholder, and in a grid, each task must have its
+path. The project's defaults are exempt.
+
+Two cases leave the job's outcome unaffected, and only *gpl run* and *gpl attach* exit with 125. One
+is a missing path that any of several tasks, nodes or resumed attempts could have written. The other
+is a file that the job left unchanged, while all its output files lie outside *--out*.
 
 A symbolic link whose target is an absolute path inside the job's copy is saved as a
 relative link, so that it works after a download. The same applies to checkpoints.
