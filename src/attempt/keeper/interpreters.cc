@@ -45,6 +45,9 @@ std::string interpreter_key(const AttemptOrder& order, const wire::to_keeper::St
   same.allocation = order.allocation;
   same.allocation.borrows_cpus = false;
   copy_fields(FieldUse::interpreter, order.description, same.description);
+  // The rest of a layout concerns one call, and its identities carry the time of the submission.
+  if (auto& layout = *same.description.spec.layout)
+    *layout = JobLayout{layout->directory, layout->project_levels};
   same.description.spec.env = site.job_variables;
   // A card's index can stop being valid when another card fails.
   if (const auto devices = device_variables(order, site.offer, OtherCards::accessible);
