@@ -38,10 +38,14 @@ struct stat status_of(int file) {
   return status;
 }
 
+/// Follows no link, because one that an input has brought may lead out of `work`.
 posix::Fd open_parent_in(int work, const std::string& path) {
-  const std::string_view parent = ancestor_of(path, 1);
-  return posix::open_job_path(work, parent.empty() ? "." : std::string(parent),
-                              O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  constexpr int flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
+  posix::Fd directory(::openat(work, ".", flags));
+  for (const std::string_view name : split(ancestor_of(path, 1), '/'))
+    if (directory.valid() && !name.empty())
+      directory.reset(::openat(directory.get(), std::string(name).c_str(), flags));
+  return directory;
 }
 
 /// Writes what follows the placeholder's own bytes to NAME.gpl-append-SIZE.
