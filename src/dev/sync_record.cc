@@ -93,6 +93,14 @@ bool SyncRecord::is_synced_copy(const artifact::Entry& output) const {
   return file != files.end() && file->second.written_ns == std::to_string(output.mtime_ns);
 }
 
+bool SyncRecord::has_sent_into(const std::string& directory) const {
+  const std::string prefix = directory + "/";
+  for (auto at = files.lower_bound(prefix); at != files.end() && at->first.starts_with(prefix);
+       ++at)
+    if (at->second.is_from_here) return true;
+  return false;
+}
+
 std::vector<std::string> SyncRecord::replaceable() const {
   std::vector<std::string> paths;
   for (const std::string& path : backed_up_)
@@ -112,7 +120,7 @@ Status SyncRecord::back_up(const std::string& directory,
   std::map<std::string, std::string> fetched = read_fetched();
   for (const artifact::Entry& output : outputs) {
     const std::string local = root + "/" + output.path;
-    struct stat status {};
+    struct stat status{};
     if (::lstat(local.c_str(), &status) != 0 || !S_ISREG(status.st_mode) ||
         static_cast<std::uint64_t>(status.st_size) > max_editable_bytes ||
         content_at(AT_FDCWD, local).value_or("") == fetched[output.path])

@@ -103,6 +103,7 @@ struct KeptJob {
   std::string submitted_directory = {};
   client::JobFiles* listing = nullptr;  ///< with the job's deletions and new directories
   bool may_delete = false;
+  const dev::SyncRecord* synced = nullptr;  ///< whose directories are not the job's work
 };
 
 /// "job 12 (make): out.bin 3 KB", to stderr.
@@ -219,7 +220,10 @@ class Getting {
     std::optional<client::TreeChanges> changes;
     if (job.listing != nullptr)
       changes.emplace(
-          *job.listing, target, sparing, [this](const std::string& path) { return selects(path); },
+          *job.listing, target, sparing,
+          [&](const std::string& path) {
+            return selects(path) && (job.synced == nullptr || !job.synced->has_sent_into(path));
+          },
           job.may_delete && sparing.parents.creates && !options_.has("force"));
     if (changes) changes->make_way(wanted);
     const bool had_failed = std::exchange(failed_, false);
@@ -415,7 +419,8 @@ void get_job(ListedJob& listed, bool several, Getting& getting) {
              printable(spec ? spec->folder : ".") + ". Add the pattern '**' to download all files");
   dev::SyncRecord synced = sync_record_of(job);
   std::vector<artifact::Entry> entries = files.value().entries();
-  if (synced.load() && !getting.has_patterns())
+  const bool skips_synced = synced.load() && !getting.has_patterns();
+  if (skips_synced)
     std::erase_if(entries,
                   [&](const artifact::Entry& file) { return synced.is_synced_copy(file); });
   const bool shows = !getting.quiet() && ::isatty(STDERR_FILENO) != 0;
@@ -432,7 +437,8 @@ void get_job(ListedJob& listed, bool several, Getting& getting) {
   getting.get(
       {job.id, getting.name_of(chosen), !job.ended_at, job.command, synced.selected_at(),
        std::move(entries), bring, spec && job.is_own ? spec->outputs : std::vector<std::string>(),
-       spec ? spec->folder : "", has_changes ? &files.value() : nullptr, may_delete},
+       spec ? spec->folder : "", has_changes ? &files.value() : nullptr, may_delete,
+       skips_synced ? &synced : nullptr},
       several);
   for (const std::string& warning : files.value().take_warnings()) complain(warning);
   const std::string& lacking = files.value().lacking();

@@ -41,6 +41,8 @@ class SyncRecord {
 
   /// Whether this output file is merely a local edit that was synced.
   bool is_synced_copy(const artifact::Entry& output) const;
+  /// Whether a local file below this directory was sent to the session.
+  bool has_sent_into(const std::string& directory) const;
   /// Copies the local versions of `outputs` before a download into `directory`. They may hold the
   /// only copy of an edit that the session has undone, for example with `git checkout`.
   Status back_up(const std::string& directory, const std::vector<artifact::Entry>& outputs);
