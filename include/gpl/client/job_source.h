@@ -12,7 +12,7 @@ struct JobSource {
   JobFiles files;
   std::vector<std::string> data;  ///< the paths that `--data` added, in the relative form
 
-  /// Returns the `--data`, `.git` or `.gpl` that contains the path, or "" for the user's code.
+  /// Returns the `--data`, `.git` or file of gpl that contains the path, or "" for the user's code.
   std::string addition_at(const std::string& path) const;
   /// Whether the patterns, if any, match the path. An addition must be named without wildcards.
   /// Without patterns, only the submitted directory is selected.

@@ -10,6 +10,7 @@
 namespace gpl::client {
 
 std::string JobSource::addition_at(const std::string& path) const {
+  if (is_tree_note(path)) return path;
   const auto [level, rest] = split_level(path);
   if (rest == ".gpl" || rest.starts_with(".gpl/")) return relative_path(stored_path(level, ".gpl"));
   const std::string enclosed = "/" + relative_path(path) + "/";
