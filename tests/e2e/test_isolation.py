@@ -268,7 +268,7 @@ def test_a_command_larger_than_a_packet_runs(system):
 
 def test_sigterm_for_the_helper_stops_each_job_once(system):
     number, guard = start(system, "trap 'echo SIGTERM; sleep 0.3; exit 0' TERM; echo $PPID; sleep 600 & wait; exit")
-    system.output(f"kill $(ps -o ppid= $(ps -o ppid= {guard}))")
+    system.output(f"p={int(guard)}; until [ $(ps -o comm= $p) = gpl-helper ]; do p=$(ps -o ppid= $p); done; kill $p")
     assert system.run(f"gpl wait {number}", "ana")[0] == 125
     assert output(system, f"gpl logs {number}").split()[1:] == ["SIGTERM"]
     assert output(system, job("echo again")) == "again\n"
