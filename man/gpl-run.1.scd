@@ -1149,8 +1149,8 @@ it, so that only modified files are copied. *overlay = false* in *gpl.toml*(5) d
 this. The project's other files normally do not count. An overlay has two visible effects:
 
 - *rename*(2) of a staged directory fails with EXDEV. *mv*(1) handles this.
-- If the worker is not root, the job runs in a user namespace. It keeps its user and its
-  group permissions, but other users' files appear to belong to nobody, and set-user-ID
+- Unless the worker is root or the system worker, the job runs in a user namespace. It keeps its
+  user and its group permissions, but other users' files appear to belong to nobody, and set-user-ID
   programs such as sudo gain no privileges.
 
 ## Withheld files
@@ -1186,11 +1186,11 @@ it gets another GPU job. See *prefetch* in *gpl.toml*(5).
 
 On a machine that does not have the project's directory itself, the copy is mounted at the
 project's path, for this job only. The mount hides what the worker has there, such as an old clone,
-except the job's environment and *--worker-data*. It needs *--image*, or a Linux worker that is root
-or has user namespaces, with the effects described above. Other absolute paths refer to the worker's
-disk, and files there are not output files.
+except the job's environment and *--worker-data*. It needs *--image*, the system worker, or a Linux
+worker that is root. Any other worker needs a user namespace, with the effects described above.
+Other absolute paths refer to the worker's disk, and files there are not output files.
 
-The job runs at another path if the mount is impossible, under the system worker, and for a Python
+The job runs at another path if the mount is impossible, and for a Python
 call, which would lose its warm interpreter. But if another directory is at the project's path, or
 an argument, variable, link or file of the job contains that path, the worker mounts the copy or
 declines the job. With *--no-same-path*, only a worker that has another directory there declines it.

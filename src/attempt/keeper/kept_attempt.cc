@@ -317,8 +317,11 @@ wire::from_keeper::ListenerFound KeptAttempt::find_own_listener(std::uint16_t wa
   const std::vector<posix::TcpListener> listeners = posix::tcp_listeners();
   std::vector<pid_t> processes;
   const auto is_guard = [this](pid_t pid) {
-    return *order().description.requirement.guard_id != 0 ||
-           posix::parent_of(pid) == (mounts().space() ? mounts().space()->pid() : ::getpid());
+    if (*order().description.requirement.guard_id != 0) return true;
+    const pid_t parent = posix::parent_of(pid).value_or(0);
+    if (!mounts().space()) return parent == ::getpid();
+    // A gpl-mount process lies between the two if the guard has mounted its project.
+    return parent == mounts().space()->pid() || posix::parent_of(parent) == mounts().space()->pid();
   };
   const auto add_tree_of = [&](pid_t first) {
     // The orphans of a killed guard belong to its parent, which also has other jobs below it.
