@@ -143,9 +143,7 @@ std::vector<std::string> typed_outputs_of(const JobRequest& asked) {
 void settle_downloads(JobRequest& asked) {
   asked.downloads_changes =
       !asked.options.has("out") && grid_of(asked.job) == nullptr && !is_service(asked.job);
-  for (std::string& path : typed_outputs_of(asked))
-    if (path != "." && path.find_first_of("*?[\\") == path.npos)
-      asked.required_outputs.push_back(std::move(path));
+  asked.required_outputs = required_outputs_of(asked);
 }
 
 /// The umask can be read only by setting it.
@@ -219,6 +217,14 @@ Result<JobRequest> read_options(const cli::ParsedOptions& given, std::string& fa
   if (Status permitted = check_request_kind(job); !permitted.ok()) return permitted.error();
   asked.options = options;
   return asked;
+}
+
+std::vector<std::string> required_outputs_of(const JobRequest& asked) {
+  std::vector<std::string> paths = typed_outputs_of(asked);
+  std::erase_if(paths, [](const std::string& path) {
+    return path == "." || path.find_first_of("*?[\\") != path.npos;
+  });
+  return paths;
 }
 
 Result<JobRequest> read_job(const cli::ParsedOptions& options, JobRequest base) {

@@ -76,6 +76,9 @@ Result<JobRequest> read_options(const cli::ParsedOptions& given, std::string& fa
 /// replaced.
 Result<JobRequest> read_job(const cli::ParsedOptions& options, JobRequest base = {});
 
+/// Returns the typed values of --out that have no wildcard.
+std::vector<std::string> required_outputs_of(const JobRequest& asked);
+
 /// Reads a job file (gpl-job(5)) as what it stands for: the options of `gpl run`, which are its
 /// keys with `_` for `-`, and the command as `rest`. `read_job` takes what it gives. Errors begin
 /// with `file_name` and the line: Code::invalid for what is wrong, Code::unsupported for an option

@@ -200,6 +200,10 @@ Result<JobRequest> apply_changes(JobRequest request, const cli::ParsedOptions& c
   merge_variables(job.spec, old.spec);
   merge_requirement(job.requirement, old.requirement, changes);
   keep_last_of_each(job.spec.outputs, std::identity());
+  for (std::string& path : required_outputs_of(changed.value())) {
+    auto& required = *job.spec.required_outputs;
+    (required ? *required : required.emplace()).push_back(std::move(path));
+  }
   if (Status merged = merge_checkpoint(job, old, changes, rerun); !merged.ok())
     return merged.error();
   if (Status merged = merge_shape(changed.value(), old, changes, rerun); !merged.ok())
