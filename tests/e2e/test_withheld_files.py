@@ -87,6 +87,14 @@ def test_results_go_to_the_next_job_but_a_sweep_starts_fresh(sh):
     assert fates(sh)["0_lr=2"] == "withheld"
 
 
+@pytest.mark.parametrize("command, output", [("sh -u ./train.sh", "fresh"), ("env A=1 sh train.sh model=a", "fresh"),
+                                             ("sh -u evaluate.sh", "model")])
+def test_a_sweep_recognizes_its_program_by_the_script(sh, command, output):
+    sh("put train.sh 'ls out 2>/dev/null || echo fresh; mkdir -p out; echo 1 > out/model'; put evaluate.sh 'ls out'")
+    sh(f"gpl run {AWAY} -- sh -e train.sh")
+    assert sh(f"gpl run {AWAY} --grid lr=2,3 -- {command} lr={{lr}}").count(output) == 2
+
+
 def test_a_large_directory_is_sampled_and_listing_it_is_a_read(sh):
     sh("cd data; for i in $(seq 400); do echo $i > $i.png; done")
     assert sh(job("ls; test -d data", AWAY)) == "data\nrun.log\ntrain.sh"

@@ -9,7 +9,7 @@
 
 namespace gpl::client {
 
-/// The command's words before its first option or placeholder, including `-m MODULE`.
+/// The command's words from its script or `-m MODULE` on, up to an option, setting or placeholder.
 std::string program_of(const JobSpec& spec);
 
 /// Remembers that a job of `program` has delivered these files, which are relative to `target`. The

@@ -10,6 +10,7 @@
 #include "gpl/artifact/chunk.h"
 #include "gpl/config/folders.h"
 #include "gpl/core/bytes.h"
+#include "gpl/core/text.h"
 #include "gpl/posix/file.h"
 
 namespace gpl::client {
@@ -74,11 +75,18 @@ void add_delivered_keys(std::string& keys, const std::string& path,
 }  // namespace
 
 std::string program_of(const JobSpec& spec) {
+  // The interpreter and its options say nothing about the program.
+  auto first = std::ranges::find_if(spec.command, [](const std::string& word) {
+    return word == "-m" || (!word.starts_with('-') && word.contains('.') &&
+                            has_word("py sh R jl js rb pl lua", word.substr(word.rfind('.') + 1)));
+  });
+  if (first == spec.command.end()) first = spec.command.begin();
   std::string program;
-  for (const std::string& word : spec.command) {
-    if ((word.starts_with('-') && word != "-m") || word.find('}', word.find('{')) != word.npos)
+  for (const std::string& word : std::ranges::subrange(first, spec.command.end())) {
+    if ((word.starts_with('-') && word != "-m") || word.contains('=') ||
+        word.find('}', word.find('{')) != word.npos)
       break;
-    program += (program.empty() ? "" : " ") + word;
+    program += (program.empty() ? "" : " ") + word.substr(word.starts_with("./") ? 2 : 0);
   }
   return program;
 }
