@@ -279,7 +279,8 @@ def test_cancelled_tasks_do_not_count_for_the_rate(queue):
 
 def test_silent_tasks_that_end_while_the_peer_is_away_leave_no_folder(queue, peer):
     began, gate = queue.base / "began", queue.base / "gate"
-    script = f"touch left; rm left; mkdir d; touch {began}; until [ -e {gate} ]; do sleep 0.05; done; rm {began}"
+    script = (f"touch left; rm left; mkdir __pycache__; touch {began}; "  # Any other directory would be a result.
+              f"until [ -e {gate} ]; do sleep 0.05; done; rm {began}")
     job = job_of(queue, ["--array", "0-0", "--", "sh", "-c", script])
     eventually(began.exists, 30)
     peer.kill()

@@ -11,6 +11,7 @@ import pytest
 from capabilities import needs
 from cluster import Cluster, Node, numbered, numbers, own_words
 from conftest import eventually, worker_cpus
+from continuity import without_copies
 from faults import faulty
 from gates import Gate
 from processes import alive
@@ -386,16 +387,16 @@ def test_the_queue_goes_on_while_the_leaders_disk_is_full(run, gpl):
 def test_what_a_peer_that_is_away_has_of_an_array_is_told_to_be_missing(three):
     home, (_, away) = three.leader(), three.followers()
     count = 3 * worker_cpus()  # all at once: each peer has some
-    job = home.submit("--array", f"0-{count - 1}", "--", "sh", "-c", "echo $GPL_PEER | tee r$GPL_TASK_ID; sleep 2")
-    assert home("wait", str(job), timeout=30).returncode == 0
-    three.quiesce()
-    assert [node.job(job)["kept_files"] for node in three.nodes] == [count] * 3
-    where = dict(line.strip("[").split("] ") for line in home("logs", str(job)).stdout.decode().splitlines())
-    here = [task for task, name in where.items() if name != away.name]
-    assert len(here) < count and len(home.job(job)["where"]) == 3
-    # Logs get a second copy. Files that --out does not name do not.
-    assert home.job(job)["output_copies"] == 2
-    assert away.stop() == 0
+    with without_copies(*three.nodes):
+        job = home.submit("--array", f"0-{count - 1}", "--", "sh", "-c", "echo $GPL_PEER | tee r$GPL_TASK_ID; sleep 2")
+        assert home("wait", str(job), timeout=30).returncode == 0
+        three.quiesce()
+        assert [node.job(job)["kept_files"] for node in three.nodes] == [count] * 3
+        where = dict(line.strip("[").split("] ") for line in home("logs", str(job)).stdout.decode().splitlines())
+        here = [task for task, name in where.items() if name != away.name]
+        assert len(here) < count and len(home.job(job)["where"]) == 3
+        assert (home.job(job)["output_copies"], home.job(job)["file_copies"]) == (2, 1)
+        assert away.stop() == 0
     logs = home("logs", str(job), timeout=30)
     assert (logs.returncode, len(logs.stdout.splitlines())) == (0, count)
     got = home("get", str(job), "--into", "got", timeout=30)
@@ -443,7 +444,7 @@ def test_a_worker_that_leaves_when_it_is_idle_does_not_fail_an_attached_array(th
 @needs("mount_namespace")
 def test_a_machine_that_is_restarted_loses_few_tasks_and_runs_none_twice(three):
     home, (_, worker) = three.leader(), three.followers()
-    ran = home.place.work / "ran"
+    ran = home.place.base / "ran"  # After the boot, the project is another machine's, and the job's copy hides it.
     ran.touch()
     # Short ones, so that hundreds are placed at once; then it stands still.
     script = f"echo $GPL_TASK_ID >>{ran}; [ $GPL_TASK_ID != 700 ] || sleep 1000"

@@ -3,6 +3,7 @@ import csv
 import io
 import json
 import pathlib
+import shutil
 import tempfile
 
 import pytest
@@ -218,9 +219,11 @@ class TestInOneCluster:
         node("get", before, check=True)
         (node.place.work / "1_prepare.py").write_text("new\n")
         diff = node("compare", "--diff", before, finish(node, "--", "true"), text=True).stdout
-        assert "+new" in diff and diff.count("+++") == 1 and "Not shown: 2 changed files" in diff
-        (node.place.work / ".gplignore").write_text("/[0-9]*_*=*/\n")
-        assert b"x=" not in node("compare", "--diff", before, finish(node, "--", "true"), check=True).stdout
+        assert "+new" in diff and diff.count("diff --git") == 1 and "x=" not in diff
+        assert b"withheld" not in node("ls", "--source", "last", check=True).stdout
+        shutil.copytree(node.place.work / "0_x=1", node.place.work / "2_x=3")  # gpl did not download it.
+        diff = node("compare", "--diff", before, finish(node, "--", "true"), text=True).stdout
+        assert diff.count("diff --git") == 1 and "Not shown: 1 changed file" in diff
 
     def test_ls_names_the_node_of_each_file(self, node):
         job = finish(node, "--nodes", 2, "--", "touch", "m")
@@ -245,17 +248,19 @@ class TestInOneCluster:
     def test_a_damaged_file_is_replaced_by_its_copy_or_reported(self, node):
         job = finish(node, "--on", "lab1", "--out", "copied", "--", "sh", "-c", "printf 'loss\n5\n' | tee copied sole")
         eventually(lambda: node.job(job)["file_copies"] == 2)
-        for name in "copied", "sole":
-            next(node.state().glob(f"attempts/*/files/{name}")).write_text("loss\n1\n")
+        next(node.state().glob("attempts/*/files/copied")).write_text("loss\n1\n")
+        for path in node.place.base.parent.glob("**/files/sole"):
+            path.write_text("loss\n1\n")
         assert losses(compare(node, job, "--metrics", "cop*")) == [5]
         assert "damaged" in compare(node, job, "--metrics", "sole", code=1)["problems"][0]
         assert "several files" in compare(node, job, "--metrics", "*", code=1)["problems"][0]
 
     def test_damage_to_a_large_file_is_reported(self, node):
         job = finish(node, "--on", "lab1", "--", "sh", "-c", "(echo loss; seq 900000) > large")
-        stored = next(node.state().glob("attempts/*/files/large"))
+        eventually(lambda: node.job(job)["file_copies"] == 2)
         assert losses(compare(node, job, "--metrics", "large")) == [900000]
-        stored.write_text(stored.read_text().replace("900000", "100000"))
+        for stored in node.place.base.parent.glob("**/files/large"):
+            stored.write_text(stored.read_text().replace("900000", "100000"))
         assert "damaged" in compare(node, job, "--metrics", "large", code=1)["problems"][0]
 
     def test_nan_and_missing_values_are_last_in_both_directions(self, node):

@@ -62,3 +62,10 @@ def test_a_file_stays_withheld_in_an_input_of_another_name(node):
     data = ("--out", "", "--data", f"{job}:d=e")
     assert ok(node, "run", *data, "--", "ls", "-A", "e").split() == [".env", "new", "plain"]
     assert "withheld from the job of --data" in refused(node, "run", *data, "--", "cat", "e/.env", code=125)
+
+
+def test_no_placeholder_is_created_through_the_link_of_an_input(node, tmp_path):
+    write(node, {"nest/inner/.env": "KEY=private", "nest/inner/plain": ""})
+    job = node.submit(*shell(f"mkdir made; ln -s {tmp_path} made/inner"))
+    assert ok(node, "run", "--out", "", "--data", f"{job}:made=nest", "--", "readlink", "nest/inner") == str(tmp_path)
+    assert not (tmp_path / ".env").exists()

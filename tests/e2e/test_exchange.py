@@ -212,7 +212,8 @@ def test_a_large_file_is_written_once_on_each_machine_and_jobs_cannot_change_it(
         digest = write_noise(home.work / "big", 21)
         for machine in (home, worker):
             for _ in range(2):
-                done = home("run", "--on", machine.name, "--", "sh", "-c", "md5sum big; echo x 1<>big; rm big")
+                done = home("run", "--on", machine.name, "--out", "",
+                            "--", "sh", "-c", "md5sum big; echo x 1<>big; rm big")
                 assert done.stdout.startswith(digest)
             used = machine.bash(f"du -cm {machine.state}/gpl/*/{{store,unpacked}} | tail -1").stdout
             assert int(used.split()[0]) == 22

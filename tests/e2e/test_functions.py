@@ -7,6 +7,7 @@ import signal
 import subprocess
 import sys
 import textwrap
+import time
 
 import pytest
 from conftest import CASES, ROOT
@@ -315,7 +316,9 @@ def test_an_interpreter_stays_for_its_submitter_and_gives_way_with_its_gpu(pair)
         done = place("call", *options, "os:getpid")
         place("wait", "last", check=True)  # The value arrives before the interpreter is free again.
         return int(done.stdout)
-    assert pid(laptop) == pid(laptop) != pid(box)
+    first = pid(laptop)
+    time.sleep(1)  # A job's description has the second of its submission.
+    assert first == pid(laptop) != pid(box)
     holder = pid(laptop, "--gpus", "1")
     assert pid(laptop, "--gpus", "1") == holder
     assert b"interpreter" in box("devices").stdout

@@ -171,7 +171,9 @@ def test_at_a_full_disk_the_last_words_are_not_what_is_dropped(small_disk):
     said(run, "submit", "--", "sh", "-c", "seq 300000; for i in 1 2 3; do cat /dev/zero >> large 2> /dev/null; seq 300000; done; seq 12000 >&2")
     said(run, "wait", "1")
     done = run("logs", "-q", "1")
-    assert done.stderr == run.bash("seq 12000").stdout and done.stdout[-65536:] == run.bash("seq 300000").stdout[-65536:]
+    gap, last_words = done.stderr.split(b"\n", 1)
+    assert done.returncode == 125 and gap.endswith(b"of output omitted here")
+    assert last_words == run.bash("seq 12000").stdout and done.stdout[-65536:] == run.bash("seq 300000").stdout[-65536:]
     assert job(run, 1)["left_out_bytes"] > 0
 
 

@@ -213,7 +213,7 @@ def test_another_peer_holds_the_results_while_the_home_peer_is_down(site):
         go.touch()
         ok(login, "wait", job)
     other.work_on()
-    eventually(lambda: copies(other, job) == (2, 1), 20, "that the home peer completes its copy")
+    eventually(lambda: copies(other, job) == (2, 2), 20, "that the home peer completes its copy")
     assert ok(other, "logs", job) == "one\ntwo"
     assert fetched(other, job) == ["two"]
 

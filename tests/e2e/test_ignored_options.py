@@ -11,7 +11,7 @@ def ignored(run, command):
 
 @pytest.mark.parametrize("command, names", [
     ("run --no-stage --out x --follow-links -- true", ["out", "follow-links"]),
-    ("run --follow-links -- true", ["follow-links"]),
+    ("run --follow-links -- true", []),
     ("run --local --peers 127.0.0.1:1 -- true", ["peers"]),
     ("run --gpu-idle-limit 1h --signal USR1 --no-build-check -- true", ["gpu-idle-limit", "no-build-check"]),
     ("run --explain --dry-run -- true", ["dry-run"]),

@@ -267,14 +267,14 @@ def test_a_progress_bar_keeps_its_rank(laptop):
 
 # Paths
 
-def test_a_failure_on_an_absolute_path_says_where_the_job_has_it(laptop):
+def test_the_absolute_paths_of_data_and_of_the_project_lead_to_the_jobs_copies(laptop):
     (laptop.home / "sets").mkdir()
     (laptop.home / "sets/a.csv").write_text("1\n")
     (laptop.work / "b.csv").write_text("2\n")
-    done = laptop("run", "--data", f"{laptop.home}/sets=data", "--", "cat", laptop.home / "sets/a.csv", text=True)
-    assert "--data placed it at data/a.csv in the job's directory" in done.stderr
-    hidden = f"cat {laptop.work.parent}/''{laptop.work.name}/b.csv"  # A visible path would be mounted.
-    assert "use the relative path b.csv" in laptop("run", "--", "sh", "-c", hidden, text=True).stderr
+    done = laptop("run", "--data", f"{laptop.home}/sets=data", "--", "ls", laptop.home / "sets", check=True)
+    assert done.stdout == b"a.csv\n"
+    hidden = f"cat {laptop.work.parent}/''{laptop.work.name}/b.csv"  # The client cannot see this path.
+    assert laptop("run", "--", "sh", "-c", hidden, check=True).stdout == b"2\n"
 
 
 # Device nodes and locks

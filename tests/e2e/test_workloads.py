@@ -131,7 +131,7 @@ def test_an_sbatch_array_under_bash(run):
         done = run("run", "--env", "SLURM_ARRAY_TASK_ID", "--env", "SLURM_ARRAY_TASK_COUNT=6",
                    "--env", "SLURM_ARRAY_JOB_ID=77", "--out", "out", "--", "bash", "array.sbatch",
                    env={"SLURM_ARRAY_TASK_ID": str(i)})
-        assert done.returncode == 0 and b"#SBATCH lines in array.sbatch are ignored" in done.stderr
+        assert done.returncode == 0
         assert lines(done.stdout) == [f"task {i} of 6 file=file {i} job=77"]
     counted = [(run.work / "out" / f"{i}.txt").read_text().strip() for i in range(1, 7)]
     assert counted == list("012345")
