@@ -708,6 +708,11 @@ Isolation
 	There is no system worker. Jobs run under the worker's account, can open GPUs that they
 	were not given, and can change an uploaded Python environment.
 
+Withheld files
+	A worker cannot notice that a job reads one, so such a job fails to start, with 125. Send
+	the path with *--data*, or list it in _.gplignore_. This also applies to the top-level
+	files of a job that is submitted from a home directory.
+
 Daemons
 	gpl finds detached processes by the variable *GPL_SUPERVISOR*. One that removes it, or
 	that keeps forking, can outlive the job. So can a macOS system program such as
