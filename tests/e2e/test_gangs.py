@@ -56,10 +56,10 @@ def lab(gpl):
 
 def processes_on(machine):
     """Of jobs, by pid: their names."""
-    found = {}
+    found, network = {}, os.readlink(f"/proc/{machine.holder.pid}/ns/net")
     for process in pathlib.Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
-            if re.match(f"{machine.state}/.*/work", os.readlink(process / "cwd")):
+            if os.readlink(process / "ns/net") == network and b"GPL_JOB_ID=" in (process / "environ").read_bytes():
                 found[int(process.name)] = (process / "comm").read_text().strip()
     return found
 
