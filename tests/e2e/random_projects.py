@@ -53,7 +53,10 @@ class Case:
     def script(self, wrap):
         """Shell code that runs each command as `wrap` spells it, and shows the input that is left."""
         first = f"{wrap(self._first)} </dev/null || exit\n" if self._first else ""
-        return first + self._caller.replace("COMMAND", wrap(self._last))
+        return first + "echo last command >&2\n" + self._caller.replace("COMMAND", wrap(self._last))
+
+    def last_started(self, stderr):
+        return self._last if "last command" in stderr else self._first
 
     @staticmethod
     def may_be_withheld(path):

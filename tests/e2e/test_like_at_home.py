@@ -3,6 +3,7 @@
 Otherwise it gives 125, with a remedy that works. No case loses local content.
 PATH_SEEDS is the number of seeds for each kind of worker.
 """
+import collections
 import os
 import re
 import shlex
@@ -50,11 +51,11 @@ def compare(execute, seed, where, can_mount=True):
     home = sh.run(case.script(lambda command: f"sh -ec {shlex.quote(command)}"), check=False)
     assert home.returncode in (0, 3), home.stdout
     expected = {**files(sh), "exit code": home.returncode, "output": home.stdout}
-    flags = []
+    flags = collections.defaultdict(list)  # of each command
     while True:
         sh(f"cd; rm -rf {parent}; cp -a {parent}.original {parent}")
-        done = sh.run(case.script(lambda command: job(command, " ".join([where, *flags]))), check=False)
-        print(f"$ gpl run {where} {' '.join(flags)}\n{done.stderr}")
+        done = sh.run(case.script(lambda command: job(command, " ".join([where, *flags[command]]))), check=False)
+        print(f"$ gpl run {where} {list(flags.values())}\n{done.stderr}")
         actual = {**files(sh), "exit code": done.returncode, "output": done.stdout}
         if done.returncode != 125:
             break
@@ -62,11 +63,12 @@ def compare(execute, seed, where, can_mount=True):
         if remedies == ["--no-same-path"]:  # The machine has declined the job.
             assert not can_mount and case.uses_absolute_paths and files(sh) == before
             return
-        assert remedies and not set(map(without_second_name, remedies)) & set(flags), "it has no remedy that works"
-        flags += map(without_second_name, remedies)
-    # gpl deletes no file that it could not restore.
-    kept = {path: before[path] for path in before.keys() & actual.keys() - expected.keys()
-            if case.may_be_withheld(path)}
+        given = flags[case.last_started(done.stderr)]
+        assert remedies and not set(map(without_second_name, remedies)) & set(given), "it has no remedy that works"
+        given += map(without_second_name, remedies)
+    # gpl deletes no file that it could not restore. The first command may have appended to it.
+    kept = {path: actual[path] for path in before.keys() & actual.keys() - expected.keys()
+            if case.may_be_withheld(path) and actual[path].replace("more\n", "") == before[path]}
     # A withheld file that the job has replaced is moved aside.
     for path in actual:
         if (original := re.sub(r"\.gpl-L?\d+-local$", "", path)) != path and case.may_be_withheld(original):
