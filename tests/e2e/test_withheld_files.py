@@ -75,6 +75,11 @@ def test_gplignore_hides_and_sends_and_an_argument_sends(sh):
     assert fates(sh) == {"run.log": "absent"}
 
 
+def test_a_link_in_data_stays_if_the_job_has_its_target(sh):
+    sh("ln -s ../train.sh data/script")
+    assert sh(job("echo new > data/script; cat train.sh", f"{AWAY} --data data")) == "new"
+
+
 def test_the_private_queue_sends_small_ignored_files_to_a_single_job(sh):
     assert sh(job("cat data/train.csv", "--local")) == "MADE-UP-ROWS"
     assert sh.run(job("cat data/train.csv", "--local --array 0-1"), check=False).returncode == 125

@@ -17,17 +17,18 @@
 namespace gpl::client {
 namespace {
 
-/// Whether the data has a link to something outside it. The job gets the target instead.
+/// Whether the data has a link to something that is not sent. The job gets the target instead.
 bool has_outward_link(const artifact::Selection& selection, const std::filesystem::path& source,
                       const DataWish& wish) {
   std::error_code missing;
-  const std::string root = std::filesystem::canonical(source / wish.path, missing);
   return std::ranges::any_of(selection.entries, [&](const artifact::Entry& entry) {
     if (entry.type != artifact::EntryType::symlink || !is_at_or_below(entry.path, wish.name))
       return false;
     const std::string target =
         std::filesystem::canonical(source / relative_path(entry.path), missing);
-    return !missing && (entry.link_target.starts_with('/') || !is_at_or_below(target, root));
+    return !missing &&
+           !std::ranges::binary_search(selection.entries, stored_path_at(source.native(), target),
+                                       {}, &artifact::Entry::path);
   });
 }
 
