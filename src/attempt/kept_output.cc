@@ -113,10 +113,10 @@ KeptOutput KeptOutput::make_later(int folder, std::uint64_t cap_bytes) {
   return output;
 }
 
-void KeptOutput::set_cap(std::uint64_t max_bytes) {
-  assert(max_bytes >= kept_chunk_bytes);
-  max_cap_bytes_ = max_bytes;
-  cap_bytes_ = std::min(max_bytes, first_cap_bytes);
+void KeptOutput::set_cap(std::uint64_t limit_bytes) {
+  assert(limit_bytes >= kept_chunk_bytes);
+  max_cap_bytes_ = limit_bytes;
+  cap_bytes_ = std::min(limit_bytes, first_cap_bytes);
 }
 
 /// One refusal is final, because the output has a gap from then on.

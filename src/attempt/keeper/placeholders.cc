@@ -111,7 +111,8 @@ bool Placeholders::create(const Row& row, const std::string& path) {
       (is_file ? O_RDWR | O_CREAT | O_EXCL : O_RDONLY | O_DIRECTORY) | O_NOFOLLOW | O_CLOEXEC,
       S_ISVTX | 0600));
   const int file = item.file.get();
-  if (::fchmod(file, is_file ? S_ISVTX | 0600 | row.mode : artifact::withheld_directory_mode) != 0)
+  if (file < 0 ||
+      ::fchmod(file, is_file ? S_ISVTX | 0600 | row.mode : artifact::withheld_directory_mode) != 0)
     return false;
   if (row.kind == Row::Kind::sample) return watch(items_.emplace_back(std::move(item)));
   if (!is_file) return true;

@@ -16,8 +16,8 @@ namespace {
 bool is_missing_in(std::filesystem::path directory, const std::filesystem::path& path) {
   for (const std::filesystem::path& name : path) {
     struct stat status = {};
-    if (::lstat((directory /= name).c_str(), &status) != 0)
-      return errno == ENOENT || errno == ENOTDIR;
+    directory /= name;
+    if (::lstat(directory.c_str(), &status) != 0) return errno == ENOENT || errno == ENOTDIR;
     if (S_ISLNK(status.st_mode)) break;
   }
   return false;

@@ -102,6 +102,7 @@ void offer_to_start_again(const Outcome& outcome, const std::string& source, con
   if (command == words.end()) return;
   if (is_once) words.insert(command + 1, "--data=./" + place);
   std::vector<char*> arguments;
+  arguments.reserve(words.size() + 1);
   for (std::string& word : words) arguments.push_back(word.data());
   arguments.push_back(nullptr);
   sigset_t none;

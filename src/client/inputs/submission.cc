@@ -17,6 +17,7 @@
 #include "client/environments/unsent_environments.h"
 #include "client/inputs/layer_search.h"
 #include "client/inputs/producer.h"
+#include "client/inputs/submission_data.h"
 #include "client/inputs/task_files.h"
 #include "client/inputs/tree_upload.h"
 #include "client/run/placement_warnings.h"
@@ -207,6 +208,10 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
     submission.staged_.push_back(entry.path);
   }
   return submission;
+}
+
+Status Submission::take_data(Session& session, const Voice& voice) {
+  return settle_data(session, request_, selection_, voice);
 }
 
 Status Submission::make_temp_folder() {

@@ -1,4 +1,5 @@
-// Turns each --data into uploaded files, or into an input that the worker fetches.
+#include "client/inputs/submission_data.h"
+
 #include <algorithm>
 #include <filesystem>
 #include <ranges>
@@ -98,23 +99,23 @@ Status take_input(Session& session, JobDescription& job, artifact::Selection& se
 
 }  // namespace
 
-/// Afterwards `request_.data` has only the data that this client uploads.
-Status Submission::take_data(Session& session, const Voice& voice) {
-  place_data(request_);
-  for (const DataWish& wish : std::exchange(request_.data, {})) {
+Status settle_data(Session& session, SubmissionRequest& request, artifact::Selection& selection,
+                   const Voice& voice) {
+  place_data(request);
+  for (const DataWish& wish : std::exchange(request.data, {})) {
     if (wish.job.empty()) {
-      if (Status taken = take_local_data(request_, selection_, wish); !taken.ok()) return taken;
-    } else if (Status taken = take_input(session, request_.job, selection_, wish, voice);
+      if (Status taken = take_local_data(request, selection, wish); !taken.ok()) return taken;
+    } else if (Status taken = take_input(session, request.job, selection, wish, voice);
                !taken.ok()) {
       return Error{taken.error().code, "--data " + wish.job + ":" + relative_path(wish.path) +
                                            ": " + taken.error().message};
     }
   }
-  depend_on_inputs(request_.job);
-  if (Status same = check_unstaged_data(request_.job.spec, request_.data, selection_); !same.ok())
+  depend_on_inputs(request.job);
+  if (Status same = check_unstaged_data(request.job.spec, request.data, selection); !same.ok())
     return same;
-  if (Status valid = validate(request_.job.spec); !valid.ok()) return valid;
-  return check_kind(kind_of(request_.job));
+  if (Status valid = validate(request.job.spec); !valid.ok()) return valid;
+  return check_kind(kind_of(request.job));
 }
 
 }  // namespace gpl::client

@@ -16,14 +16,18 @@ void UnsentPath::list(std::size_t max_names) {
   if (is_listed || children.size() >= max_names) return;
   const std::unique_ptr<DIR, int (*)(DIR*)> directory(::opendir(source.c_str()), ::closedir);
   struct stat status = {};
-  if (!directory || ::fstat(::dirfd(directory.get()), &status) != 0) return;
-  artifact::announce_listing(::dirfd(directory.get()), status);
+  const int descriptor = directory ? ::dirfd(directory.get()) : -1;
+  if (descriptor < 0 || ::fstat(descriptor, &status) != 0) return;
+  artifact::announce_listing(descriptor, status);
   std::size_t known = children.size();
   while (const dirent* found = ::readdir(directory.get())) {
     const std::string name = found->d_name;
     if (name == "." || name == ".." || name.starts_with(artifact::partial_prefix)) continue;
     if (children.size() >= max_names) return;
-    if (known > 0 && known-- > 0) continue;
+    if (known > 0) {
+      --known;
+      continue;
+    }
     children.push_back(
         {path + "/" + name, source + "/" + name, found->d_type == DT_DIR, top, depth + 1});
     if (found->d_type == DT_UNKNOWN) children.back().examine();

@@ -125,9 +125,8 @@ Results download_changes(JobFiles& files, JobId job, const Attachment& attachmen
     std::erase_if(entries, [](const artifact::Entry& entry) { return is_value_path(entry.path); });
   Results results = bring_results(std::move(entries), spec, selects, bring, voice, caught_signal);
   results.caught_signal = caught_signal;
-  if (caught_signal != 0)
-    results.complete = false;
-  else if (!changes.finish(results.brought, results.complete && files.lacking().empty(), voice))
+  if (caught_signal != 0 ||
+      !changes.finish(results.brought, results.complete && files.lacking().empty(), voice))
     results.complete = false;
   return results;
 }

@@ -42,7 +42,8 @@ std::vector<int> waiting_open_flags(const std::vector<pid_t>& processes) {
       if (words.front() == std::to_string(SYS_open)) at = 2;
 #endif
       if (at == 0 || at >= words.size()) continue;
-      const auto flags = static_cast<int>(std::strtoull(words[at].data(), nullptr, 16));
+      const auto flags =
+          static_cast<int>(std::strtoull(std::string(words[at]).c_str(), nullptr, 16));
       if ((flags & O_ACCMODE) != O_RDONLY) found.push_back(flags);
     }
   return found;

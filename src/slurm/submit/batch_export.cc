@@ -1,4 +1,4 @@
-#include "gpl/slurm/submit/batch_export.h"
+#include "slurm/submit/batch_export.h"
 
 #include <algorithm>
 #include <set>

@@ -9,11 +9,11 @@
 #include "gpl/cli/user_files.h"
 #include "gpl/core/text.h"
 #include "gpl/probe/machine.h"
-#include "gpl/slurm/submit/batch_export.h"
 #include "gpl/slurm/submit/batch_translation.h"
 #include "gpl/slurm/syntax/batch_directives.h"
 #include "gpl/slurm/syntax/batch_values.h"
 #include "gpl/slurm/syntax/slurm_variables.h"
+#include "slurm/submit/batch_export.h"
 #include "slurm/submit/scheduling_directives.h"
 
 namespace gpl::slurm {
