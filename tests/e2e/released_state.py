@@ -173,6 +173,7 @@ def check_private_queue(place):
     assert place("wait", "local").returncode == 4
     assert [(place.work / name).read_text() for name in ("result.txt", "local.txt")] == ["2000\n", "kept\n"]
     assert submit(place, "new", "true") == 4
+    succeed(place, "wait", "new")
 
 
 def check_local_history(place):
