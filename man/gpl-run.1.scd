@@ -320,7 +320,7 @@ start with ../ or be absolute paths inside the project.
 *--data* _PATH_[=_NAME_]
 	Send a file or directory from anywhere to the job. Ignore rules and the default staging limit
 	do not apply. Symbolic links that point outside it are replaced by their targets, unless it keeps its
-	place and the job has all those targets anyway. The
+	place and all those targets are sent with the project. The
 	data stays cached on the peers, and later jobs prefer machines that have it; see
 	*gpl-data*(1). May be repeated.
 

@@ -18,18 +18,21 @@
 namespace gpl::client {
 namespace {
 
-/// Whether the data has a link to something that is not sent. The job gets the target instead.
-bool has_outward_link(const artifact::Selection& selection, const std::filesystem::path& source,
+/// Whether the data has a link to anything but a file or directory that is sent with the project.
+/// The job gets the target instead.
+bool has_outward_link(const artifact::Selection& selection, const SubmissionRequest& request,
                       const DataWish& wish) {
+  const std::filesystem::path source = request.source;
   std::error_code missing;
   return std::ranges::any_of(selection.entries, [&](const artifact::Entry& entry) {
     if (entry.type != artifact::EntryType::symlink || !is_at_or_below(entry.path, wish.name))
       return false;
     const std::string target =
         std::filesystem::canonical(source / relative_path(entry.path), missing);
+    const std::string stored = stored_path_at(request.source, target);
     return !missing &&
-           !std::ranges::binary_search(selection.entries, stored_path_at(source.native(), target),
-                                       {}, &artifact::Entry::path);
+           (split_level(stored).level > project_levels(request.job.spec) ||
+            !std::ranges::binary_search(selection.entries, stored, {}, &artifact::Entry::path));
   });
 }
 
@@ -42,7 +45,7 @@ Status take_local_data(SubmissionRequest& request, artifact::Selection& selectio
   if (const auto added = std::ranges::find_last(spec.stage, wish.path); is_staged && !added.empty())
     spec.stage.erase(added.begin());
   request.data.push_back(wish);
-  if (is_staged && !has_outward_link(selection, request.source, wish)) return success();
+  if (is_staged && !has_outward_link(selection, request, wish)) return success();
   return add_data(selection, wish.path, wish.name);
 }
 
