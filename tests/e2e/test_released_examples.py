@@ -25,5 +25,6 @@ def release(tmp_path_factory):
 def test_an_example_works_unless_the_changelog_says_why_not(run, release, name):
     provide(run.bin, sbatch="exit 1")  # Slurm's own would search DNS for a site, or prevent a private queue.
     done = run.command(release / "scripts" / "recipes" / name)
+    run("cancel", "--local", "--wait", "all")  # An example need not wait for its last job.
     is_intended = f"example {LAST_RELEASE} {name}" in intended_differences()
     assert (done.returncode != 0) == is_intended, (done.stdout + done.stderr).decode(errors="replace")
