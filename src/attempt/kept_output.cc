@@ -231,15 +231,18 @@ void KeptOutput::read(Stream stream, Moment now) {
 }
 
 ssize_t KeptOutput::read_some(Stream stream, std::size_t most, Moment now) {
+  const auto keep = [&](Stream from, std::string_view bytes) {
+    if (!is_tainted_ || !is_tainted_()) take(from, bytes, now);
+  };
   if (order_ == nullptr) {
     char chunk[kept_chunk_bytes];
     const ssize_t got = ::read(of(stream).pipe.get(), chunk, most);
-    if (got > 0) take(stream, {chunk, static_cast<std::size_t>(got)}, now);
+    if (got > 0) keep(stream, {chunk, static_cast<std::size_t>(got)});
     return got < 0 && errno != EAGAIN && errno != EINTR ? 0 : got;
   }
   ssize_t got = 0;
   for (const auto& [from, bytes] : order_->read(index(stream), most, now)) {
-    take(streams[from], bytes, now);
+    keep(streams[from], bytes);
     got += static_cast<ssize_t>(bytes.size());
   }
   pollfd pipe{of(stream).pipe.get(), POLLIN, 0};

@@ -4,9 +4,11 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "gpl/attempt/output_record.h"
 #include "gpl/core/result.h"
@@ -73,6 +75,8 @@ class KeptOutput {
 
   /// The ends to read, which are made non-blocking; or read by `order`, which outlives this.
   void attach(posix::Fd out, posix::Fd err, WriteOrder* order = nullptr);
+  /// `is_tainted` is called after each read of a pipe, and those bytes are dropped if it is true.
+  void drop_when(std::function<bool()> is_tainted) { is_tainted_ = std::move(is_tainted); }
 
   /// What has been delivered of each stream counts only while it is followed.
   void follow(bool on, std::uint64_t out_bytes, std::uint64_t err_bytes);
@@ -171,6 +175,7 @@ class KeptOutput {
   std::optional<Moment> held_since_;
   bool is_held_ = false;
   WriteOrder* order_ = nullptr;
+  std::function<bool()> is_tainted_;
   posix::Fd skipped_file_;
   posix::Fd times_file_;
   std::uint64_t marks_ = 0;  ///< in it

@@ -34,6 +34,8 @@ constexpr Duration exec_grace = milliseconds(300);
 constexpr Duration hold_output_for = milliseconds(10);
 constexpr Duration closing_again = milliseconds(50);
 
+bool stops_on_read(const JobSpec& spec) { return !*spec.is_session && !spec.terminal; }
+
 /// Returns the JOB:PATH of the input of another name that has the path, or "". A keeper gets no
 /// JobSpec::inputs.
 std::string_view renamed_input_with(const JobSpec& spec, std::string_view path) {
@@ -87,7 +89,7 @@ void KeptAttempt::report_reads(const std::vector<const Placeholders::Row*>& rows
                        : in_quotes(relative_path(row->path)) +
                              ", which was withheld from the job of --data " + printable(input) +
                              ". Repeat that job with the file sent or hidden");
-    if (*spec.is_session || spec.terminal) {
+    if (!stops_on_read(spec)) {
       warn("a program has " + what);
       if (running()) placeholders_->abandon(*row);
     } else if (!std::exchange(has_read_withheld_, true)) {
@@ -172,6 +174,7 @@ std::optional<Moment> KeptAttempt::wake_at(Moment now) const {
   if (running() && input_.has_unread())
     add(now +
         milliseconds(std::clamp<std::int64_t>((now - input_moved_at_).count_ms / 8, 1, 1000)));
+  if (running() && placeholders_ && placeholders_->is_exposed()) add(now + seconds(1));
   if (closing()) add(now + closing_again);
   if (!over()) add(output_.wake_at());
   if (!over() && output_.held_since()) add(*output_.held_since() + hold_output_for);
@@ -245,6 +248,8 @@ void KeptAttempt::prepare_output(const posix::Pipe& out, const posix::Pipe& err)
 void KeptAttempt::take_output(posix::Pipe out, posix::Pipe err) {
   if (write_order_) write_order_->keep_ends(std::move(out.write), std::move(err.write));
   output_.attach(std::move(out.read), std::move(err.read), write_order_ ? &*write_order_ : nullptr);
+  if (placeholders_ && stops_on_read(order().description.spec))
+    output_.drop_when([this] { return placeholders_ && placeholders_->has_leaked(); });
 }
 
 void KeptAttempt::carry(Moment now) {
@@ -420,6 +425,7 @@ bool KeptAttempt::take_rest(Moment now) {
   }
   if (!std::exchange(has_explained_, true)) {
     if (placeholders_) report_reads(placeholders_->finish());
+    if (has_read_withheld_) placeholders_->hide_leaks();
     explain_failure();
     if (const std::string path =
             outcome() == Outcome{Exited{0}} ? find_missing_output(order(), mounts()) : "";

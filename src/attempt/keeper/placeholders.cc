@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <filesystem>
 #include <format>
 #include <utility>
 
@@ -63,14 +64,16 @@ bool keep_appended(int work, const std::string& path, int file, std::uint64_t si
 
 }  // namespace
 
-void PlaceholderEvents::take() {
-  for (const posix::UseEvent& event : posix::take_uses(descriptor.get()))
+bool PlaceholderEvents::take() {
+  const std::vector<posix::UseEvent> events = posix::take_uses(descriptor.get());
+  for (const posix::UseEvent& event : events)
     if (const auto kinds = by_watch.find(event.watch); kinds != by_watch.end())
       kinds->second.push_back(event.kind);
+  return !events.empty();
 }
 
 Placeholders::Placeholders(AttemptSite& site, const std::string& work, const JobLayout& layout)
-    : site_(site), work_(posix::open_folder(work).value_or({})) {
+    : site_(site), work_path_(work), work_(posix::open_folder(work).value_or({})) {
   constexpr std::size_t max_list_bytes = artifact::max_withheld_rows * 4200;
   const posix::Fd list = posix::open_job_path(work_.get(), std::string(withheld_list),
                                               O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
@@ -157,6 +160,7 @@ const Placeholders::Row* Placeholders::incomplete() const {
 }
 
 void Placeholders::begin() {
+  clean_until_ = posix::wall_clock();
   if (std::ranges::count(items_, State::watched, &Item::state) == 0) return;
   site_.placeholder_events->take();
   for (Item& item : items_)
@@ -183,39 +187,81 @@ bool Placeholders::admit_writer(Item& item, pid_t command) {
     return true;
   }
   item.is_appending = !flags.empty();
+  if (!is_exposed()) clean_until_ = posix::wall_clock();
   const bool is_watched = watch(item);
   item.state = is_watched ? State::watched : State::blocked;
   if (is_watched) posix::unblock_opens(item.file.get());
   return is_watched;
 }
 
-bool Placeholders::was_read(Item& item) {
+void Placeholders::apply_events(Item& item) {
   using Kind = posix::UseEvent::Kind;
   const bool is_file = item.row->kind == Row::Kind::file;
   bool has_read = false;
   bool has_written = false;
+  bool has_written_after_read = false;
   for (const Kind kind : std::exchange(site_.placeholder_events->by_watch[item.watch], {})) {
     if (kind == (is_file ? Kind::opened : Kind::touched)) item.is_open = true;
     if (kind == Kind::closed && !is_file) item.is_open = false;
-    has_read = has_read || (kind == Kind::read && (is_file || !item.is_open));
+    // A reader that maps the file shows only by closing it.
+    has_read = has_read || (is_file ? kind == Kind::read || kind == Kind::closed
+                                    : kind == Kind::read && !item.is_open);
     has_written = has_written || kind == Kind::written;
+    has_written_after_read = has_written_after_read || (has_read && kind == Kind::written);
   }
-  if (!is_file || (!has_read && !has_written)) return has_read;
-  // Looking for the mark is a read too, so a write alone must not lead to that.
+  // Looking for the mark is a read too, so only the job's first read may lead to that. A later
+  // write may have removed the mark.
   const int file = item.file.get();
-  if (has_read ? has_mark(file, *item.row)
-               : std::cmp_greater_equal(status_of(file).st_size, item.row->size_bytes))
-    return has_read;
-  ::fchmod(file, status_of(file).st_mode & 0777U);
-  settle(item);
-  return false;
+  has_read = has_read && !item.is_read;
+  if (has_read && (!is_file || has_written_after_read || has_mark(file, *item.row))) {
+    item.is_read = true;
+  } else if (has_read || (is_file && has_written &&
+                          std::cmp_less(status_of(file).st_size, item.row->size_bytes))) {
+    ::fchmod(file, status_of(file).st_mode & 0777U);
+    settle(item);
+  }
+}
+
+bool Placeholders::is_exposed() const {
+  return std::ranges::any_of(items_, [](const Item& item) {
+    return item.state == State::watched && item.row->kind == Row::Kind::file;
+  });
+}
+
+bool Placeholders::has_leaked() {
+  if (has_leaked_ || !is_exposed()) return has_leaked_;
+  const Instant now = posix::wall_clock();
+  if (site_.placeholder_events->take()) site_.stir();  // Some may be for other attempts.
+  for (Item& item : items_) {
+    if (item.state != State::watched || item.row->kind != Row::Kind::file) continue;
+    apply_events(item);
+    has_leaked_ = has_leaked_ || item.is_read;
+  }
+  if (!has_leaked_) clean_until_ = now;
+  return has_leaked_;
+}
+
+void Placeholders::hide_leaks() {
+  if (!has_leaked_) return;
+  constexpr std::int64_t tick_ms = 20;  // by which the times of files lag
+  const std::int64_t since_ns = (clean_until_.since_epoch_ms - tick_ms) * 1'000'000;
+  std::error_code failure;
+  for (std::filesystem::recursive_directory_iterator at(
+           work_path_, std::filesystem::directory_options::skip_permission_denied, failure);
+       at != std::default_sentinel; at.increment(failure))
+    if (struct stat status{}; ::lstat(at->path().c_str(), &status) == 0 &&
+                              S_ISREG(status.st_mode) && status.st_nlink == 1 &&
+                              posix::ctime_ns(status) >= since_ns)
+      ::chmod(at->path().c_str(), status.st_mode | S_ISVTX);
 }
 
 std::vector<const Placeholders::Row*> Placeholders::check(std::optional<pid_t> command) {
   const bool has_signal =
       std::exchange(signals_seen_, site_.placeholder_signals) != site_.placeholder_signals;
+  has_leaked();
   std::vector<const Row*> read;
   for (Item& item : items_) {
+    if (item.state == State::watched) apply_events(item);
     const posix::WaitingOpen open = has_signal && item.state == State::blocked
                                         ? posix::waiting_open(item.file.get())
                                         : posix::WaitingOpen::none;
@@ -223,7 +269,7 @@ std::vector<const Placeholders::Row*> Placeholders::check(std::optional<pid_t> c
       signals_seen_ = site_.placeholder_signals - 1;  // The next call looks again.
     else if (open == posix::WaitingOpen::for_reading ||
              (open == posix::WaitingOpen::for_writing && !admit_writer(item, *command)) ||
-             (item.state == State::watched && was_read(item)))
+             (item.is_read && !std::exchange(item.is_reported, true)))
       read.push_back(item.row);
   }
   are_intact_ = are_intact_ && read.empty();
@@ -232,6 +278,9 @@ std::vector<const Placeholders::Row*> Placeholders::check(std::optional<pid_t> c
 
 void Placeholders::abandon(const Row& row) {
   Item& item = *std::ranges::find(items_, &row, &Item::row);
+  if (row.kind == Row::Kind::file && item.state == State::watched &&
+      (item.is_appending || std::cmp_greater(status_of(item.file.get()).st_size, row.size_bytes)))
+    return;
   if (row.kind == Row::Kind::file && ::ftruncate(item.file.get(), 0) == 0) {
     ::fchmod(item.file.get(), row.mode);
     // What a writer stores must not get lost in a file without a name.

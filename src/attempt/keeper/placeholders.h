@@ -20,7 +20,8 @@ inline constexpr int placeholder_signal = SIGURG;
 
 /// The events of all placeholders of a keeper. A user has few inotify instances.
 struct PlaceholderEvents {
-  void take();
+  /// Returns whether there were any.
+  bool take();
 
   posix::Fd descriptor;
   posix::Watch readable;
@@ -48,9 +49,16 @@ class Placeholders {
   /// Returns the rows that were read since the last call. A reader waits until `abandon` or its
   /// death. Writers go on once the attempt's first process, `command`, is known.
   std::vector<const Row*> check(std::optional<pid_t> command);
+  /// Whether a file can be read without waiting for the keeper, as after an append.
+  bool is_exposed() const;
+  /// Whether a process has read such a file. If not, nothing that the job wrote before this call
+  /// has a placeholder's bytes.
+  bool has_leaked();
+  /// After `finish`: keeps the files that may have such bytes out of the results.
+  void hide_leaks();
   /// What a line of .gplignore should send or hide, in the relative form: a path, or DIR/*.SUFFIX.
   std::string pattern_for(const Row& row) const;
-  /// Lets the reader of a row go on, with an empty file.
+  /// Lets the reader of a row continue. The file becomes empty, unless the job has appended to it.
   void abandon(const Row& row);
   /// Call this once no process is left. Turns what was written into ordinary files, and returns the
   /// rows that were read, renamed, linked or given another mode.
@@ -68,21 +76,26 @@ class Placeholders {
     int watch = -1;
     bool is_appending = false;  ///< its writer is known to append
     bool is_open = false;       ///< a file by the job, or a directory by gpl
+    bool is_read = false;       ///< while it was watched
+    bool is_reported = false;
   };
 
   bool create(const Row& row, const std::string& path);
   bool watch(Item& item);
   bool admit_writer(Item& item, pid_t command);
-  bool was_read(Item& item);
+  void apply_events(Item& item);
   bool was_used(Item& item);
   void settle(Item& item);
 
   AttemptSite& site_;
+  std::string work_path_;
   posix::Fd work_;
   std::vector<Row> rows_;
   std::vector<Item> items_;
   const Row* unwatched_ = nullptr;
   std::uint64_t signals_seen_ = 0;
+  Instant clean_until_;  ///< nothing had leaked by then
+  bool has_leaked_ = false;
   bool are_intact_ = true;
 };
 
