@@ -21,7 +21,7 @@ std::size_t reach_of_files(const SubmissionRequest& request);
 void place_data(SubmissionRequest& request);
 
 /// Calls `place_data`, and points the command's arguments at the data. A local path that keeps its
-/// place is in JobSpec::stage until Submission::take_data. Call this before `choose_layout`.
+/// place is in JobSpec::stage until `settle_data`. Call this before `choose_layout`.
 void stage_project_data(SubmissionRequest& request);
 
 /// Sets JobSpec::layout. Call this before files or a lock file are chosen.

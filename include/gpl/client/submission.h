@@ -90,7 +90,6 @@ class Submission {
 
  private:
   explicit Submission(SubmissionRequest request) : request_(std::move(request)) {}
-  Status take_data(Session& session, const Voice& voice);
   Status withhold_files(Session& session);
   Status attach_long_command();
   Status make_temp_folder();

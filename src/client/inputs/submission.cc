@@ -187,7 +187,8 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
   if (!submission.request_.skips_directory)
     add_python_path(submission.selection_, submission.request_.job.spec, submission.request_.source,
                     voice);
-  if (Status taken = submission.take_data(session, voice); !taken.ok())
+  if (Status taken = settle_data(session, submission.request_, submission.selection_, voice);
+      !taken.ok())
     return std::move(taken).error();
   if (Status withheld = submission.withhold_files(session); !withheld.ok()) return withheld.error();
   notice_project_path(submission.request_, submission.selection_);
@@ -208,10 +209,6 @@ Result<Submission> Submission::begin(Session& session, SubmissionRequest request
     submission.staged_.push_back(entry.path);
   }
   return submission;
-}
-
-Status Submission::take_data(Session& session, const Voice& voice) {
-  return settle_data(session, request_, selection_, voice);
 }
 
 Status Submission::make_temp_folder() {
