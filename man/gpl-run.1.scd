@@ -1159,18 +1159,19 @@ this. The project's other files normally do not count. An overlay has two visibl
 A job sees the name, size and time of a withheld file. Reading, renaming or linking it stops the job
 with exit code 125 and no retry. So does opening it for writing without truncating or appending, and changing its mode.
 The job may replace or delete it, or append to it; see OUTPUT FILES. A job with *--tty* and a
-session are not stopped: the read is reported, and finds an empty file.
+session are not stopped: the read is reported, and finds an empty file, or filler before appended text.
 
 On a terminal, *gpl run* then asks whether to send or hide the path, records the answer in
 _.gplignore_, and starts the job again. The files of a stopped job are not downloaded, except those
 that *--out* names in an array. *gpl get* fetches them.
 
 A job sees at most 1,000 withheld paths beside the files that are sent, and 300 names below those.
-A directory beyond that limit has only a sample of its names. If git ignores it, listing it counts
+A directory beyond that limit has only a sample of its names, numbered ones last. If git ignores it, listing it counts
 as a read. Opening one of its other files fails as if that did not exist.
 
 A worker that cannot observe reads, such as a Mac, refuses a job that has withheld files. On NFS, and
-after an append, the job is stopped just after the read instead of before it.
+after an append, the job is stopped just after the read instead of before it. Its latest output, and the
+files that it changed from a second before the read, are then discarded.
 
 ## Prefetching
 

@@ -49,6 +49,24 @@ def test_reading_stops_the_job_without_a_retry_and_the_remedy_works(sh, command)
     assert "default" not in sh(job(command, f"{AWAY} --data data"))
 
 
+@pytest.mark.parametrize("reader", [
+    "cat run.log; cp run.log copy",
+    "tr -d '\\000' < run.log | tee copy | cat > run.log.new; mv run.log.new run.log",
+    f"{PYTHON} 'text = open(\"run.log\", \"rb\").read(); open(\"run.log\", \"wb\").write(text[2:])'",
+    f"{PYTHON} 'import mmap; f = open(\"run.log\"); text = mmap.mmap(f.fileno(), 0, prot=1)[:]; del f; print(text)'",
+])
+def test_a_read_after_an_append_leaves_no_byte_of_the_placeholder(lab, sh, reader):
+    sh("seq 100 > run.log")
+    # The keeper is stopped, so that the reader finishes before it is noticed.
+    command = f"""echo early | tee early; sleep 0.2; echo row >> run.log
+        keeper=$$; until grep -qx gpl-keeper /proc/$keeper/comm; do keeper=$(($(ps -o ppid= $keeper))); done
+        trap "kill -CONT $keeper" EXIT; kill -STOP $keeper; {reader}"""
+    done = sh.run(job(command, AWAY), check=False)
+    assert (done.returncode, done.stdout) == (125, "early\n") and "read 'run.log'" in done.stderr
+    sh.run("gpl get last", check=False)
+    assert sh("ls; seq 100 | cmp - run.log") == "data\nearly\nrun.log\ntrain.sh"
+
+
 def test_names_and_sizes_are_there_and_no_content_leaves(lab, sh):
     sh("put .env KEY=SECRET-ONE; put deploy.pem '-----BEGIN PRIVATE KEY-----SECRET-TWO'; put data/x SECRET-THREE")
     show = "ls -A data; stat -c '%n %s %Y' .env deploy.pem data/x"
@@ -109,6 +127,14 @@ def test_a_large_directory_is_sampled_and_listing_it_is_a_read(sh):
     sh(f"until gpl logs {waits} | grep -q ready; do sleep 0.05; done; gpl ls {waits}; gpl wait {waits}")
 
 
+@pytest.mark.parametrize("count", [2000, 20000])
+def test_a_sample_has_the_files_that_stand_out_among_numbered_ones(sh, count):
+    names = "labels.csv meta.json skip.txt train.txt background.png"
+    sh(f"cd data; seq -f %g.png {count} | xargs touch; seq -f %g.txt 99 | xargs touch; echo 1 | tee {names}")
+    done = sh.run(job(f"cd data; for name in {names}; do test -s $name || exit; done; cat skip.txt", AWAY), check=False)
+    assert done.returncode == 125 and "read 'data/skip.txt'" in done.stderr
+
+
 def test_a_large_directory_is_watched_until_all_of_it_is_sent(sh):
     sh("cd data; mkdir sub; for i in $(seq 400); do echo $i > $i.png; echo $i > sub/$i; done")
     part = f"{AWAY} --data data/sub"
@@ -157,3 +183,9 @@ def test_a_home_directory_shows_only_its_top_level(sh):
 def test_a_terminal_job_is_only_told(sh):
     done = sh.run(job("cat run.log; echo went on", f"{AWAY} -t"))
     assert "read 'run.log'" in done.stdout + done.stderr and "went on" in done.stdout
+
+
+def test_a_terminal_job_that_reads_its_appended_text_keeps_it(sh):
+    done = sh.run(job("echo row >> run.log; tail -c 4 run.log; sleep 0.3; echo more >> run.log", f"{AWAY} -t"))
+    assert (done.stdout + done.stderr).count("read 'run.log'") == 1
+    assert sh("cat run.log") == "old line\nrow\nmore"

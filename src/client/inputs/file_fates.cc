@@ -24,7 +24,6 @@ using Fate = UnsentPath::Fate;
 
 constexpr std::size_t max_top_placeholders = 1000;
 constexpr std::size_t max_inner_placeholders = artifact::max_withheld_rows - max_top_placeholders;
-constexpr std::size_t sample_names = 16;
 
 struct Allowance {
   /// Returns false, and takes nothing, if that would exceed it.
@@ -242,6 +241,7 @@ class FateFinder {
 
   /// Adds the rows for a directory's names, or for a sample, and appends its directories to `next`.
   void withhold_names(UnsentPath& directory, std::uint32_t link, std::vector<UnsentPath*>& next) {
+    if (!directory.children.empty() && inner_left_ > 0) directory.list_rare_names(rare_search_left_);
     std::vector<UnsentPath*> children;
     for (UnsentPath& child : directory.children)
       if (child.fate == Fate::open) children.push_back(&child);
@@ -249,7 +249,6 @@ class FateFinder {
     const auto count =
         children.size() - static_cast<std::size_t>(std::ranges::count_if(children, is_there));
     if (!directory.is_listed || count > inner_left_) {
-      children.resize(std::min(children.size(), max_inner_placeholders));
       diversify(children);
       children.resize(std::min({children.size(), sample_names, inner_left_}));
       has_withheld_.insert(directory.top);
@@ -394,6 +393,7 @@ class FateFinder {
   std::set<std::size_t> has_withheld_;  ///< rows of `ignored_`
   bool is_following_ = false;           ///< the tops stand for the targets of links
   std::size_t inner_left_ = max_inner_placeholders;
+  std::size_t rare_search_left_ = 200'000;  ///< names
 };
 
 }  // namespace

@@ -4,35 +4,71 @@
 #include <fcntl.h>
 
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <memory>
 
 #include "gpl/artifact/folder.h"
+#include "gpl/core/command_line.h"
 #include "gpl/core/job_paths.h"
 
 namespace gpl::client {
+namespace {
 
-void UnsentPath::list(std::size_t max_names) {
-  if (is_listed || children.size() >= max_names) return;
-  const std::unique_ptr<DIR, int (*)(DIR*)> directory(::opendir(source.c_str()), ::closedir);
+/// The suffix of a name, or "/" for a directory, followed by "#" if the name has a digit.
+std::string kind_of(std::string_view name, bool is_folder) {
+  const std::size_t dot = std::min(name.rfind('.'), name.size());
+  const bool has_digit = name.substr(0, dot).find_first_of("0123456789") != name.npos;
+  return std::string(is_folder ? "/" : name.substr(dot)) + (has_digit ? "#" : "");
+}
+
+enum class Choice : std::uint8_t { keep, skip, stop };
+
+/// Offers the names that follow the known children. Returns whether it has kept all of them.
+bool read_names(UnsentPath& parent, const std::function<Choice(std::string_view, bool)>& choose) {
+  const std::unique_ptr<DIR, int (*)(DIR*)> directory(::opendir(parent.source.c_str()), ::closedir);
   struct stat status = {};
   const int descriptor = directory ? ::dirfd(directory.get()) : -1;
-  if (descriptor < 0 || ::fstat(descriptor, &status) != 0) return;
+  if (descriptor < 0 || ::fstat(descriptor, &status) != 0) return false;
   artifact::announce_listing(descriptor, status);
-  std::size_t known = children.size();
+  std::size_t known = parent.children.size();
+  bool has_all = true;
   while (const dirent* found = ::readdir(directory.get())) {
-    const std::string name = found->d_name;
+    const std::string_view name = found->d_name;
     if (name == "." || name == ".." || name.starts_with(artifact::partial_prefix)) continue;
-    if (children.size() >= max_names) return;
     if (known > 0) {
       --known;
       continue;
     }
-    children.push_back(
-        {path + "/" + name, source + "/" + name, found->d_type == DT_DIR, top, depth + 1});
-    if (found->d_type == DT_UNKNOWN) children.back().examine();
+    const Choice choice = choose(name, found->d_type == DT_DIR);
+    if (choice == Choice::stop) return false;
+    has_all = has_all && choice == Choice::keep;
+    if (choice == Choice::skip) continue;
+    parent.children.push_back({parent.path + "/" + found->d_name,
+                               parent.source + "/" + found->d_name, found->d_type == DT_DIR,
+                               parent.top, parent.depth + 1});
+    if (found->d_type == DT_UNKNOWN) parent.children.back().examine();
   }
-  is_listed = true;
+  return has_all;
+}
+
+}  // namespace
+
+void UnsentPath::list(std::size_t max_names) {
+  if (is_listed || children.size() >= max_names) return;
+  is_listed = read_names(*this, [&](std::string_view, bool) {
+    return children.size() < max_names ? Choice::keep : Choice::stop;
+  });
+}
+
+void UnsentPath::list_rare_names(std::size_t& budget) {
+  constexpr std::size_t max_kinds = 64;
+  if (is_listed || budget == 0) return;
+  std::map<std::string, std::size_t> counts;
+  read_names(*this, [&](std::string_view name, bool is_directory) {
+    if (--budget == 0 || counts.size() == max_kinds) return Choice::stop;
+    return counts[kind_of(name, is_directory)]++ < sample_names ? Choice::keep : Choice::skip;
+  });
 }
 
 bool UnsentPath::examine() {
@@ -54,12 +90,9 @@ void diversify(std::vector<UnsentPath*>& paths) {
   std::map<std::string, std::size_t> counts;
   std::vector<std::pair<std::size_t, UnsentPath*>> ranked;
   for (UnsentPath* each : paths) {
-    const std::string_view parent = ancestor_of(each->path, 1);
-    const std::size_t dot = each->path.rfind('.');
-    const std::string kind = dot != std::string::npos && dot > parent.size() && !each->is_folder
-                                 ? each->path.substr(dot)
-                                 : std::string(each->is_folder ? "/" : "");
-    ranked.emplace_back(counts[std::string(parent) + '\0' + kind]++, each);
+    const std::string kind = kind_of(base_name(each->path), each->is_folder);
+    const std::size_t rank = counts[std::string(ancestor_of(each->path, 1)) + '\0' + kind]++;
+    ranked.emplace_back(rank > 0 && kind.ends_with('#') ? paths.size() + rank : rank, each);
   }
   std::ranges::stable_sort(ranked, {}, &std::pair<std::size_t, UnsentPath*>::first);
   std::ranges::transform(ranked, paths.begin(), &std::pair<std::size_t, UnsentPath*>::second);

@@ -10,10 +10,16 @@
 
 namespace gpl::client {
 
+/// The number of names that a job sees in a directory that has too many.
+inline constexpr std::size_t sample_names = 16;
+
 /// A path that the ignore rules have left out, with as much of its contents as has been listed.
 struct UnsentPath {
   /// Reads at most `max_names` names, unless it has more already.
   void list(std::size_t max_names);
+  /// Continues an incomplete listing, but keeps only the names that stand out among numbered files,
+  /// such as labels.csv. Subtracts each name that it reads from `budget`. `list` cannot follow.
+  void list_rare_names(std::size_t& budget);
   /// Fills `entry` on first use. Returns false unless it is a file, a directory or a link.
   bool examine();
 
@@ -30,7 +36,7 @@ struct UnsentPath {
   std::vector<UnsentPath> children = {};
 };
 
-/// Moves paths with different suffixes to the front, so that a sample has every kind of file.
+/// Moves one path of each kind to the front, and then those whose names have no digit.
 void diversify(std::vector<UnsentPath*>& paths);
 
 }  // namespace gpl::client
