@@ -54,6 +54,20 @@ std::string first_missing_directory(const std::string& path) {
   return "";
 }
 
+bool is_foreign_mount_point(const std::string& point, bool is_isolated) {
+  if (::geteuid() == 0) return false;
+  for (std::string step = point; !step.empty(); step.resize(ancestor_of(step, 1).size())) {
+    struct stat own = {};
+    struct stat parent = {};
+    if (::lstat(step.c_str(), &own) != 0 || own.st_uid == 0 || own.st_uid == ::geteuid()) continue;
+    if (has_mount_point_mode(step) ||
+        (is_isolated && ::stat((std::string(ancestor_of(step, 1)) + "/").c_str(), &parent) == 0 &&
+         (parent.st_mode & S_IWOTH) != 0))
+      return true;
+  }
+  return false;
+}
+
 void remove_mount_points(const std::string& path) {
   for (std::string step = path; !step.empty(); step.resize(ancestor_of(step, 1).size())) {
     if (!has_mount_point_mode(step)) continue;

@@ -13,6 +13,11 @@ namespace gpl::attempt {
 /// a mount point. Returns "" if `path` is a real directory.
 std::string first_missing_directory(const std::string& path);
 
+/// Whether another account could remove `point`, and with it a mount there. That holds for its own
+/// mount points. With `is_isolated`, it also holds below any entry of its own in a directory that
+/// everybody can write to.
+bool is_foreign_mount_point(const std::string& point, bool is_isolated);
+
 /// Removes the mount points on the way to `path` that no job uses.
 void remove_mount_points(const std::string& path);
 /// The same in a child of this single-threaded process, for a guard that was killed. Does not wait.

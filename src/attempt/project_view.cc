@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <climits>
 #include <csignal>
 #include <filesystem>
 
@@ -74,8 +75,13 @@ void move_command(posix::Command& command, const std::string& from, const std::s
 std::optional<helper::Graft> graft_of(const ProjectMount& project) {
   using When = ProjectMount::When;
   if (project.when != When::always && project.when != When::if_missing) return std::nullopt;
-  helper::Graft graft{project.source, project.target, project.when == When::always, project.kept};
-  std::erase_if(graft.kept, [](const std::string& path) { return !path.starts_with('/'); });
+  // A keeper does not see an old clone in a directory that only the job's account can enter.
+  helper::Graft graft{project.source, project.target,
+                      project.when == When::always || project.target != project.former,
+                      project.kept};
+  std::erase_if(graft.kept, [](const std::string& path) {
+    return !path.starts_with('/') || path.size() >= PATH_MAX;
+  });
   return graft;
 }
 
@@ -124,7 +130,9 @@ GraftResult ProjectView::mount(const helper::Graft& graft, pid_t view, bool beco
   if (!missing.empty()) point_.emplace(missing);
   const std::string& point = missing.empty() ? graft.target : missing;
   const int error =
-      start_holder({graft.source, graft.target, point, graft.kept}, view, becomes_guard);
+      is_foreign_mount_point(point, becomes_guard)
+          ? EBUSY
+          : start_holder({graft.source, graft.target, point, graft.kept}, view, becomes_guard);
   if (error == 0) return {0, point};
   end_holder();
   point_.reset();

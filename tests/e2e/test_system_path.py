@@ -53,6 +53,26 @@ def test_exec_has_the_same_view_and_other_jobs_do_not(sh):
         sh(f"gpl cancel --wait {number}")
 
 
+def run_in_hidden_project(system, parent, options=""):
+    """Runs a job from `parent`/project. The submitter has a `parent` of her own, which the worker does not see."""
+    run = f"mkdir {parent}/project; cd {parent}/project; " + job("pwd -P", options)
+    return system.run(f"unshare --mount sh -es <<'END'\nmount -t tmpfs none {parent}\n"
+                      f"runuser -u ana -- sh -e <<'ANA'\n{run}\nANA\nEND")
+
+
+@pytest.mark.parametrize("setup", ["install -d -m 1777 .; install -d -m 1700 -o gpl project",
+                                   "install -d -m 1777 .; install -d -m 700 -o gpl project", "chmod 711 ."],
+                         ids=["foreign mount point", "foreign directory", "parent that cannot be listed"])
+def test_a_job_gets_no_mount_that_others_can_remove_or_that_hides_files(system, setup):
+    parent = system.output("mktemp -d -p /opt").strip()
+    system.output(f"chmod 755 {parent}")
+    assert run_in_hidden_project(system, parent)[1] == f"{parent}/project\n"
+    system.output(f"cd {parent}; {setup}")
+    code, directory, _ = run_in_hidden_project(system, parent)
+    assert code == 0 and directory.startswith("/var/lib/gpl/")
+    assert run_in_hidden_project(system, parent, "--same-path")[0] == 125
+
+
 @pytest.mark.parametrize("end", ["gpl cancel --wait {number}", "kill -KILL {guard}"], ids=["cancel", "killed guard"])
 def test_a_mount_point_ends_with_its_job(system, end):
     """The submitter has a /tmp of her own, so the project's path is missing where the job can create it."""

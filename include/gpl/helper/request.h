@@ -17,7 +17,7 @@ namespace gpl::helper {
 /// systemd listens here, and starts a helper for each connection.
 inline constexpr const char* socket_path = "/run/gpl-helper.sock";
 
-inline constexpr std::size_t max_request_bytes = std::size_t{16} * 1024;
+inline constexpr std::size_t max_request_bytes = std::size_t{64} * 1024;
 
 /// Creates a mount namespace for one account. It is the only request on the connection, and carries
 /// a socket for its response and for the other requests. The namespace ends with that socket.

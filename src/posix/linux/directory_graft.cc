@@ -57,10 +57,10 @@ bool cover_with_tmpfs(const std::string& path) {
 bool replace_parent_of(const GraftPath& point) {
   const GraftPath parent = point.parent_path();
   const Fd real = hold_directory(parent);
-  const std::vector<std::string> names =
-      names_in(open_folder(parent).value_or({}).get()).value_or({});
-  if (!cover_with_tmpfs(parent) || ::fchdir(real.get()) != 0) return false;
-  for (const std::string& name : names) {
+  const Result<std::vector<std::string>> names = names_in(open_folder(parent).value_or({}).get());
+  errno = EACCES;
+  if (!names.ok() || !cover_with_tmpfs(parent) || ::fchdir(real.get()) != 0) return false;
+  for (const std::string& name : names.value()) {
     const GraftPath target = parent / name;
     struct stat status = {};
     if (target == point || ::lstat(name.c_str(), &status) != 0) continue;
