@@ -69,3 +69,13 @@ def test_no_placeholder_is_created_through_the_link_of_an_input(node, tmp_path):
     job = node.submit(*shell(f"mkdir made; ln -s {tmp_path} made/inner"))
     assert ok(node, "run", "--out", "", "--data", f"{job}:made=nest", "--", "readlink", "nest/inner") == str(tmp_path)
     assert not (tmp_path / ".env").exists()
+
+
+def test_data_above_the_limit_is_refused_before_it_is_read(peer):
+    run = peer.place
+    (run.base / "set").mkdir()
+    for number in range(70):
+        with open(run.base / "set" / str(number), "wb") as part:
+            part.truncate(1 << 40)
+    done = run("submit", "--data", run.base / "set", "--", "true")
+    assert done.returncode == 125 and b"at most 64 TiB" in done.stderr

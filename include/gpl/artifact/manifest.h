@@ -44,6 +44,9 @@ constexpr std::size_t max_name_bytes = 255;
 /// file or link; sizes and chunks agree. Else Code::invalid, or too_large.
 Status check_manifest(const Manifest& manifest);
 
+/// Code::too_large if these entries are sure to exceed the limits of a manifest. Reads no file.
+Status check_tree_size(const std::vector<Entry>& entries);
+
 /// The one encoding of this tree: trees are equal when their encodings are. Its digest is the
 /// tree's id. Errors as of check_manifest. The format (numbers big-endian):
 ///

@@ -204,7 +204,29 @@ Status check_header(std::string_view bytes) {
                                       std::to_string(version) + ". Upgrade gpl on this machine"};
 }
 
+Error manifest_too_large() {
+  return {Code::too_large,
+          "the tree is too large: its manifest exceeds " + format_memory_size(max_manifest_bytes) +
+              ", which describes at most 64 TiB of files, including holes in sparse files"};
+}
+
 }  // namespace
+
+Status check_tree_size(const std::vector<Entry>& entries) {
+  if (entries.size() > max_tree_entries) return too_many_entries();
+  std::uint64_t bytes = manifest_header_bytes;
+  std::string encoded;
+  TreeEntry bare;
+  for (const Entry& entry : entries) {
+    bare.type = entry.type;
+    encoded.clear();
+    append_entry(encoded, bare);
+    bytes += encoded.size() + entry.path.size() + entry.link_target.size();
+    if (entry.type == EntryType::file) bytes += chunk_count(entry.size_bytes) * Digest::size_bytes;
+    if (bytes > max_manifest_bytes) return manifest_too_large();
+  }
+  return success();
+}
 
 Status check_manifest(const Manifest& manifest) {
   if (manifest.entries.size() > max_tree_entries) return too_many_entries();
@@ -223,11 +245,7 @@ Result<std::string> encode_manifest(const Manifest& manifest) {
   bytes += static_cast<char>(version);
   for (const TreeEntry& entry : manifest.entries) {
     append_entry(bytes, entry);
-    if (bytes.size() > max_manifest_bytes)
-      return Error{
-          Code::too_large,
-          "the tree is too large: its manifest exceeds " + format_memory_size(max_manifest_bytes) +
-              ", which describes at most 64 TiB of files, including holes in sparse files"};
+    if (bytes.size() > max_manifest_bytes) return manifest_too_large();
   }
   return bytes;
 }

@@ -198,6 +198,7 @@ class Snapshotting {
 Result<TreeSnapshot> snapshot_tree(const std::string& root, const std::vector<Entry>& entries,
                                    StatCache* cache, ChunkSink& sink, Instant now,
                                    const std::function<bool()>& interrupted) {
+  if (Status fits = check_tree_size(entries); !fits.ok()) return std::move(fits).error();
   Result<posix::Fd> folder = posix::open_folder(root);
   if (!folder.ok()) return std::move(folder).error();
   Snapshotting snapshotting(std::move(folder).value(), cache, sink, now, interrupted);

@@ -307,6 +307,7 @@ Status Submission::take_editable_sources(const Voice& voice) {
 
 Status Submission::bring_tree(Session& session, const Voice& voice) {
   // No gigabytes are sent for a refusal.
+  if (Status fits = artifact::check_tree_size(selection_.entries); !fits.ok()) return fits;
   const Requirement& needs = request_.job.requirement;
   const bool is_native = needs.python && !request_.python_is_settled && !needs.python->arch.empty();
   if ((!python_files_.empty() || is_native || *needs.image) && !request_.job.allow_pending) {
