@@ -79,3 +79,22 @@ def test_data_above_the_limit_is_refused_before_it_is_read(peer):
             part.truncate(1 << 40)
     done = run("submit", "--data", run.base / "set", "--", "true")
     assert done.returncode == 125 and b"at most 64 TiB" in done.stderr
+
+
+@needs("ptrace")
+def test_unchanged_data_is_not_read_again_beside_other_data_or_from_elsewhere(peer):
+    run = peer.place
+    for path in ("set/shard", "more/weights"):
+        (run.base / path).parent.mkdir()
+        (run.base / path).write_text(path)
+
+    def opens_shard(*options, **where):
+        traced = run.command("strace", "-f", "-e", "trace=openat", run.gpl, "run", *options, "--data", run.base / "set",
+                             "--", "true", check=True, **where)
+        return b'shard"' in traced.stderr
+    assert opens_shard()
+    eventually(lambda: not opens_shard())
+    assert not opens_shard("--data", run.base / "more")
+    assert not opens_shard(cwd=run.base / "more")
+    (run.base / "set/shard").write_text("changed")
+    assert run("run", "--data", run.base / "set", "--", "cat", "set/shard").stdout == b"changed"

@@ -35,6 +35,12 @@ class StatCache {
   /// none that can be read.
   static StatCache load(const std::string& folder, const std::string& root);
 
+  /// Keeps the files at or below `path` of the tree in a separate cache, which `source` names. Other
+  /// trees with that source share it, and a tree without it does not make it forget them.
+  void add_part(std::string path, const std::string& source);
+  /// Returns the cache for a path of the tree: a part, or this one.
+  StatCache& part_for(std::string_view path);
+
   /// The chunks of a file in this state, or null. Valid until the next `record`.
   const std::vector<Digest>* find(const FileState& state);
   /// Makes `find` return these chunks. The caller knows that the file has not changed.
@@ -61,6 +67,8 @@ class StatCache {
 
   std::string folder_;
   std::string name_;
+  std::string path_;  // of a part
+  std::vector<StatCache> parts_;
   std::vector<Row> loaded_;  // ordered by state
   std::vector<Row> recorded_;
 };

@@ -5,9 +5,11 @@
 
 #include <algorithm>
 #include <optional>
+#include <utility>
 
 #include "gpl/artifact/chunk.h"
 #include "gpl/core/bytes.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/file.h"
@@ -71,6 +73,16 @@ StatCache StatCache::load(const std::string& folder, const std::string& root) {
   return cache;
 }
 
+void StatCache::add_part(std::string path, const std::string& source) {
+  parts_.emplace_back(load(folder_, source + '\0')).path_ = std::move(path);
+}
+
+StatCache& StatCache::part_for(std::string_view path) {
+  for (StatCache& part : parts_)
+    if (is_at_or_below(path, part.path_)) return part;
+  return *this;
+}
+
 bool StatCache::read(std::string_view bytes, std::vector<Row>& rows) {
   if (bytes.size() < cache_magic.size() + sizeof(std::uint64_t)) return false;
   const std::string_view sum = bytes.substr(bytes.size() - sizeof(std::uint64_t));
@@ -119,6 +131,8 @@ void StatCache::record(const FileState& state, std::vector<Digest> chunks, Insta
 }
 
 Status StatCache::save(Instant now) const {
+  for (const StatCache& part : parts_)
+    if (Status saved = part.save(now); !saved.ok()) return saved;
   const auto used = [](const Row& row) { return row.used; };
   if (recorded_.empty() && std::all_of(loaded_.begin(), loaded_.end(), used)) return success();
   if (Status made = posix::make_folders(folder_, 0700); !made.ok()) return made;

@@ -44,7 +44,8 @@ class Snapshotting {
     if (entry.type != EntryType::file) return;
     const FileState state{entry.device, entry.inode, entry.size_bytes, entry.mtime_ns,
                           entry.ctime_ns};
-    const std::vector<Digest>* chunks = cache_ != nullptr ? cache_->find(state) : nullptr;
+    const std::vector<Digest>* chunks =
+        cache_ != nullptr ? cache_->part_for(entry.path).find(state) : nullptr;
     if (chunks == nullptr) return unread_.push_back(file);
     made.mtime_ns = entry.mtime_ns;
     made.size_bytes = entry.size_bytes;
@@ -119,7 +120,7 @@ class Snapshotting {
       if (!added.ok()) return added;
     }
     if (piece.is_last && cache_ != nullptr)
-      cache_->record(FileState::of(*piece.status), made.chunks, now_);
+      cache_->part_for(made.path).record(FileState::of(*piece.status), made.chunks, now_);
     return success();
   }
 

@@ -391,11 +391,16 @@ Result<Submission::Tree> Submission::take_tree(Session* session, const std::stri
                                                std::vector<artifact::Note>& notes,
                                                const Voice& voice,
                                                const std::string& cache_suffix) const {
-  // A run without some data must not make the cache forget them.
-  std::string cached = root + cache_suffix;
-  if (cache_suffix.empty())
-    for (const DataWish& wish : request_.data) cached.append(1, '\0').append(wish.path);
-  artifact::StatCache cache = artifact::StatCache::load(request_.cache_folder, cached);
+  const auto load_cache = [&] {
+    auto loaded = artifact::StatCache::load(request_.cache_folder, root + cache_suffix);
+    std::error_code missing;
+    for (const DataWish& wish : request_.data)
+      if (cache_suffix.empty())
+        loaded.add_part(wish.name,
+                        std::filesystem::canonical(std::filesystem::path(root) / wish.path, missing));
+    return loaded;
+  };
+  artifact::StatCache cache = load_cache();
   std::optional<TreeUpload> upload;
   if (session != nullptr) upload.emplace(*session, root.substr(root.rfind('/') + 1), voice);
   // No worker needs all files of the tasks.
@@ -406,7 +411,7 @@ Result<Submission::Tree> Submission::take_tree(Session* session, const std::stri
     auto hashed = artifact::snapshot_tree(root, entries, &cache, nowhere, posix::wall_clock(), {});
     if (!hashed.ok()) return hashed.error();
     (void)cache.save(posix::wall_clock());
-    cache = artifact::StatCache::load(request_.cache_folder, cached);
+    cache = load_cache();
     return std::move(hashed).value().manifest;
   };
   if (Status fits = upload ? upload->find_room(entries, hash) : success(); !fits.ok())
