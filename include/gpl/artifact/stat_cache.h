@@ -35,8 +35,8 @@ class StatCache {
   /// none that can be read.
   static StatCache load(const std::string& folder, const std::string& root);
 
-  /// Keeps the files at or below `path` of the tree in a separate cache, which `source` names. Other
-  /// trees with that source share it, and a tree without it does not make it forget them.
+  /// Keeps the files at or below `path` of the tree in a separate cache, which `source` names.
+  /// Other trees with that source share it, and a tree without it does not make it forget them.
   void add_part(std::string path, const std::string& source);
   /// Returns the cache for a path of the tree: a part, or this one.
   StatCache& part_for(std::string_view path);

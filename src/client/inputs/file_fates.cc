@@ -241,7 +241,8 @@ class FateFinder {
 
   /// Adds the rows for a directory's names, or for a sample, and appends its directories to `next`.
   void withhold_names(UnsentPath& directory, std::uint32_t link, std::vector<UnsentPath*>& next) {
-    if (!directory.children.empty() && inner_left_ > 0) directory.list_rare_names(rare_search_left_);
+    if (!directory.children.empty() && inner_left_ > 0)
+      directory.list_rare_names(rare_search_left_);
     std::vector<UnsentPath*> children;
     for (UnsentPath& child : directory.children)
       if (child.fate == Fate::open) children.push_back(&child);

@@ -396,8 +396,8 @@ Result<Submission::Tree> Submission::take_tree(Session* session, const std::stri
     std::error_code missing;
     for (const DataWish& wish : request_.data)
       if (cache_suffix.empty())
-        loaded.add_part(wish.name,
-                        std::filesystem::canonical(std::filesystem::path(root) / wish.path, missing));
+        loaded.add_part(wish.name, std::filesystem::canonical(
+                                       std::filesystem::path(root) / wish.path, missing));
     return loaded;
   };
   artifact::StatCache cache = load_cache();

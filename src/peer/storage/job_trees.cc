@@ -60,7 +60,8 @@ std::vector<PeerId> JobTrees::likely_holders(const ContentId& tree) const {
   const auto needs_it = [&](PeerId peer) {
     const std::vector<AttemptId> placed = state->placed_on(peer);
     return !placed.empty() &&
-           is_among(trees_of(*state->find_job(state->find_placed(placed.back())->job)->description));
+           is_among(
+               trees_of(*state->find_job(state->find_placed(placed.back())->job)->description));
   };
   std::stable_partition(peers.begin(), peers.end(), [&](PeerId peer) {
     const PeerRecord* record = state->find_peer(peer);
@@ -78,12 +79,12 @@ std::vector<PeerId> JobTrees::likely_holders(const ContentId& tree) const {
       if (saved.tree == tree) add(saved.holders);
     if (is_among(trees_of(*job.description))) add(*job.input_copies);
   }
-  // The workers that need the tree form a ring, and each takes those at distances 1, 2, 4 and so on.
-  // A part then reaches all of them in a logarithmic number of steps, over few links.
+  // The workers that need the tree form a ring, and each takes those at distances 1, 2, 4 and so
+  // on. A part then reaches all of them in a logarithmic number of steps, over few links.
   std::vector<PeerId> ring = state->peers();
   std::erase_if(ring, [&](PeerId peer) { return !needs_it(peer); });
-  const auto own = static_cast<std::size_t>(std::ranges::find(ring, deps_.local.identity.peer) -
-                                            ring.begin());
+  const auto own =
+      static_cast<std::size_t>(std::ranges::find(ring, deps_.local.identity.peer) - ring.begin());
   for (std::size_t distance = 1; own < ring.size() && distance < ring.size(); distance *= 2)
     add({ring[(own + distance) % ring.size()]});
   for (const PeerId peer : state->peers())

@@ -83,7 +83,7 @@ for name in ("root", "0", "gpl", "local:0", "local:root", "user:root", "user:gpl
 for node in ("/etc/passwd", "/dev/nvidia0/../../etc/passwd", "../../etc"):
     assert open_namespace("gpl-0", node)[1].startswith("-"), node
 assert open_namespace("gpl-0", build="other")[1].startswith("-")
-for garbage in (b"open", b"\0" * 20000, packet("guard")):
+for garbage in (b"open", b"\0" * 70000, packet("guard")):
     socket.send_fds(connection, [garbage], [0, 1, 2])
 
 work = tempfile.mkdtemp(dir=HOME)
