@@ -4,6 +4,7 @@ import os
 
 import pytest
 from capabilities import needs
+from conftest import eventually
 from continuity import one_worker, shell, write
 from members import ok, refused
 
@@ -81,20 +82,20 @@ def test_data_above_the_limit_is_refused_before_it_is_read(peer):
     assert done.returncode == 125 and b"at most 64 TiB" in done.stderr
 
 
-@needs("ptrace")
 def test_unchanged_data_is_not_read_again_beside_other_data_or_from_elsewhere(peer):
     run = peer.place
-    for path in ("set/shard", "more/weights"):
+    for path, size in (("set/shard", 20_000_000), ("more/weights", 1)):
         (run.base / path).parent.mkdir()
-        (run.base / path).write_text(path)
+        (run.base / path).write_bytes(b"x" * size)
 
-    def opens_shard(*options, **where):
-        traced = run.command("strace", "-f", "-e", "trace=openat", run.gpl, "run", *options, "--data", run.base / "set",
-                             "--", "true", check=True, **where)
-        return b'shard"' in traced.stderr
-    assert opens_shard()
-    eventually(lambda: not opens_shard())
-    assert not opens_shard("--data", run.base / "more")
-    assert not opens_shard(cwd=run.base / "more")
+    def reads_shard(*options, **where):
+        # A shell's counter includes the children that it has waited for.
+        done = run.command("sh", "-ec", '"$@"; grep rchar /proc/$$/io; exit', "sh", run.gpl, "run", *options,
+                           "--data", run.base / "set", "--", "true", check=True, **where)
+        return int(done.stdout.split()[1]) > 10_000_000
+    assert reads_shard()
+    eventually(lambda: not reads_shard())
+    assert not reads_shard("--data", run.base / "more")
+    assert not reads_shard(cwd=run.base / "more")
     (run.base / "set/shard").write_text("changed")
     assert run("run", "--data", run.base / "set", "--", "cat", "set/shard").stdout == b"changed"

@@ -133,10 +133,12 @@ class PathUsers {
     } else {
       read_bytes_ += cost;
       bool is_postponed = false;
+      // Each new project would read a shared data set again. A list of paths shows at its start.
+      const bool is_outside = !source_of(entry).starts_with(top_ + "/");
       artifact::search_file(
           source_of(entry),
           [&](std::string_view piece) {
-            return ((finding |= find_in(piece)) & names_project) != 0;
+            return ((finding |= find_in(piece)) & names_project) != 0 || is_outside;
           },
           [&] {
             // Archives are mostly data, unlike a compressed document such as a scene.
