@@ -60,8 +60,8 @@ def run_in_hidden_project(system, parent, options=""):
                       f"runuser -u ana -- sh -e <<'ANA'\n{run}\nANA\nEND")
 
 
-@pytest.mark.parametrize("setup", ["install -d -m 1777 .; install -d -m 1700 -o gpl project",
-                                   "install -d -m 1777 .; install -d -m 700 -o gpl project", "chmod 711 ."],
+@pytest.mark.parametrize("setup", ["install -d -m 1777 .; install -d -m 1700 -o 4321 project",
+                                   "install -d -m 1777 .; install -d -m 700 -o 4321 project", "chmod 711 ."],
                          ids=["foreign mount point", "foreign directory", "parent that cannot be listed"])
 def test_a_job_gets_no_mount_that_others_can_remove_or_that_hides_files(system, setup):
     parent = system.output("mktemp -d -p /opt").strip()

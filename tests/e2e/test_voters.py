@@ -129,10 +129,12 @@ def test_most_peers_of_a_large_cluster_link_to_seven_and_to_others_on_demand(gpl
 
 
 def test_the_workers_of_a_large_cluster_fetch_data_from_each_other(gpl, run):
-    with Cluster(gpl, run.base, 17, ["cpus = 1"] * 17) as cluster:
+    with Cluster(gpl, run.base, 1, ["cpus = 1"]) as cluster:
+        for _ in range(16):
+            cluster.add("cpus = 1")
         eventually(lambda: sorted(len(links(node)) for node in cluster.nodes) == [7] * 10 + [16] * 7, 40)
         others = [node for node in cluster.nodes if len(links(node)) == 7]
-        home = cluster.leader()
+        home = next(node for node in cluster.nodes if node not in others)
         (home.place.work / "input").write_bytes(os.urandom(20_000_000))
         ok(home, "run", "--array", "1-17", "--", "sleep", "2")
         assert sum(len(links(node)) > 9 for node in others) >= 5
