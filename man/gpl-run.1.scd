@@ -1156,7 +1156,7 @@ this. The project's other files normally do not count. An overlay has two visibl
 
 ## Withheld files
 
-A job sees the name, size and time of a withheld file. Reading, renaming or linking it stops the job
+A job sees the name, size and time of a withheld file. Opening it for reading, renaming or linking it stops the job
 with exit code 125 and no retry. So does opening it for writing without truncating or appending, and changing its mode.
 The job may replace or delete it, or append to it; see OUTPUT FILES. A job with *--tty* and a
 session are not stopped: the read is reported, and finds an empty file, or filler before appended text.
@@ -1170,8 +1170,8 @@ A directory beyond that limit has only a sample of its names, numbered ones last
 as a read. Opening one of its other files fails as if that did not exist.
 
 A worker that cannot observe reads, such as a Mac, refuses a job that has withheld files. On NFS, and
-after an append, the job is stopped just after the read instead of before it. Its latest output, and the
-files that it changed from a second before the read, are then discarded.
+after an append, the job is stopped just after the read instead of before it. Its latest output, its appended text
+and the files that it changed from a second before the read, are then discarded.
 
 ## Prefetching
 

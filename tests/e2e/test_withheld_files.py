@@ -67,6 +67,12 @@ def test_a_read_after_an_append_leaves_no_byte_of_the_placeholder(lab, sh, reade
     assert sh("ls; seq 100 | cmp - run.log") == "data\nearly\nrun.log\ntrain.sh"
 
 
+def test_a_job_may_read_and_extend_what_it_has_written_over_its_append(sh):
+    command = """echo row >> run.log; seq 100 > run.log; sleep 1
+        for i in $(seq 50); do read first < run.log; echo $first >> run.log; done; wc -l < run.log"""
+    assert sh(job(command, AWAY)) == sh("wc -l < run.log") == "150"
+
+
 def test_names_and_sizes_are_there_and_no_content_leaves(lab, sh):
     sh("put .env KEY=SECRET-ONE; put deploy.pem '-----BEGIN PRIVATE KEY-----SECRET-TWO'; put data/x SECRET-THREE")
     show = "ls -A data; stat -c '%n %s %Y' .env deploy.pem data/x"

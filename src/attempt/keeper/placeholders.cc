@@ -1,6 +1,7 @@
 #include "attempt/keeper/placeholders.h"
 
 #include <fcntl.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -28,9 +29,19 @@ std::string_view mark_of(const artifact::WithheldRow& row) {
   return mark.substr(0, std::min<std::uint64_t>(mark.size(), row.size_bytes));
 }
 
+/// A read would cause an event, so the file is mapped. The kernel copies from the mapping, because
+/// this process would get SIGBUS if the job had truncated the file.
 bool has_mark(int file, const artifact::WithheldRow& row) {
-  ::lseek(file, 0, SEEK_SET);
-  return posix::read_bytes(file, mark_of(row).size()) == mark_of(row);
+  const std::string_view mark = mark_of(row);
+  const Result<posix::Pipe> pipe = posix::make_pipe();
+  void* const start = ::mmap(nullptr, mark.size(), PROT_READ, MAP_SHARED, file, 0);
+  if (start == MAP_FAILED) return true;
+  const bool is_marked =
+      !pipe.ok() ||
+      (std::cmp_equal(::write(pipe.value().write.get(), start, mark.size()), mark.size()) &&
+       posix::read_bytes(pipe.value().read.get(), mark.size()) == mark);
+  ::munmap(start, mark.size());
+  return is_marked;
 }
 
 struct stat status_of(int file) {
@@ -197,29 +208,25 @@ bool Placeholders::admit_writer(Item& item, pid_t command) {
 void Placeholders::apply_events(Item& item) {
   using Kind = posix::UseEvent::Kind;
   const bool is_file = item.row->kind == Row::Kind::file;
+  std::vector<Kind>& events = site_.placeholder_events->by_watch[item.watch];
+  if (events.empty()) return;
+  const int file = item.file.get();
+  const bool is_replaced = is_file && !has_mark(file, *item.row);
+  // The job may have read it since the events were taken.
+  if (is_replaced && site_.placeholder_events->take()) site_.stir();
   bool has_read = false;
-  bool has_written = false;
-  bool has_written_after_read = false;
-  for (const Kind kind : std::exchange(site_.placeholder_events->by_watch[item.watch], {})) {
+  for (const Kind kind : std::exchange(events, {})) {
     if (kind == (is_file ? Kind::opened : Kind::touched)) item.is_open = true;
     if (kind == Kind::closed && !is_file) item.is_open = false;
     // A reader that maps the file shows only by closing it.
     has_read = has_read || (is_file ? kind == Kind::read || kind == Kind::closed
                                     : kind == Kind::read && !item.is_open);
-    has_written = has_written || kind == Kind::written;
-    has_written_after_read = has_written_after_read || (has_read && kind == Kind::written);
+    // A write after the read may be the one that has removed the mark.
+    item.is_read = item.is_read || (has_read && (!is_replaced || kind == Kind::written));
   }
-  // Looking for the mark is a read too, so only the job's first read may lead to that. A later
-  // write may have removed the mark.
-  const int file = item.file.get();
-  has_read = has_read && !item.is_read;
-  if (has_read && (!is_file || has_written_after_read || has_mark(file, *item.row))) {
-    item.is_read = true;
-  } else if (has_read || (is_file && has_written &&
-                          std::cmp_less(status_of(file).st_size, item.row->size_bytes))) {
-    ::fchmod(file, status_of(file).st_mode & 0777U);
-    settle(item);
-  }
+  if (!is_replaced) return;
+  ::fchmod(file, status_of(file).st_mode & 0777U);
+  settle(item);
 }
 
 bool Placeholders::is_exposed() const {
