@@ -132,9 +132,11 @@ bool AttemptMounts::needs_project_path() const {
 FailedToStart AttemptMounts::mount_failure(int errno_value) const {
   const JobDescription& job = order_.description;
   const std::string place = printable(project_path()) + " on " + site_.offer.name;
-  const std::string cause = "cannot mount the job's copy at " + place + ": " +
-                            posix::errno_text(errno_value) +
-                            (isolation_ ? "" : ". This needs user namespaces");
+  const std::string cause =
+      "cannot mount the job's copy at " + place + ": " +
+      (errno_value == EBUSY ? "another account could remove that directory"
+       : isolation_         ? posix::errno_text(errno_value)
+                            : posix::errno_text(errno_value) + ". This needs user namespaces");
   if (*job.requirement.same_path) return {0, 125, "--same-path: " + cause};
   std::string message =
       *job.requirement.no_same_path
