@@ -82,6 +82,13 @@ def test_data_above_the_limit_is_refused_before_it_is_read(peer):
     assert done.returncode == 125 and b"at most 64 TiB" in done.stderr
 
 
+def reads_much(run, *options, **where):
+    """Whether the client reads over 10 MB. A shell's counter includes the children that it has waited for."""
+    done = run.command("sh", "-ec", '"$@"; grep rchar /proc/$$/io; exit', "sh", run.gpl, "run", *options, "--", "true",
+                       check=True, **where)
+    return int(done.stdout.split()[1]) > 10_000_000
+
+
 def test_unchanged_data_is_not_read_again_beside_other_data_or_from_elsewhere(peer):
     run = peer.place
     for path, size in (("set/shard", 20_000_000), ("more/weights", 1)):
@@ -89,13 +96,19 @@ def test_unchanged_data_is_not_read_again_beside_other_data_or_from_elsewhere(pe
         (run.base / path).write_bytes(b"x" * size)
 
     def reads_shard(*options, **where):
-        # A shell's counter includes the children that it has waited for.
-        done = run.command("sh", "-ec", '"$@"; grep rchar /proc/$$/io; exit', "sh", run.gpl, "run", *options,
-                           "--data", run.base / "set", "--", "true", check=True, **where)
-        return int(done.stdout.split()[1]) > 10_000_000
+        return reads_much(run, *options, "--data", run.base / "set", **where)
     assert reads_shard()
     eventually(lambda: not reads_shard())
     assert not reads_shard("--data", run.base / "more")
     assert not reads_shard(cwd=run.base / "more")
     (run.base / "set/shard").write_text("changed")
     assert run("run", "--data", run.base / "set", "--", "cat", "set/shard").stdout == b"changed"
+
+
+def test_data_inside_other_data_or_the_directory_is_read_once(peer):
+    run = peer.place
+    (run.work / "set/sub").mkdir(parents=True)
+    (run.work / "set/sub/shard").write_bytes(b"x" * 20_000_000)
+    choices = [[], ["--data", "set", "--data", "set/sub"], ["--data", "set/sub"]]
+    eventually(lambda: not any([reads_much(run, *options) for options in choices]))
+    assert not any(reads_much(run, *options) for options in 2 * choices)

@@ -38,17 +38,17 @@ class StatCache {
   /// Keeps the files at or below `path` of the tree in a separate cache, which `source` names.
   /// Other trees with that source share it, and a tree without it does not make it forget them.
   void add_part(std::string path, const std::string& source);
-  /// Returns the cache for a path of the tree: a part, or this one.
-  StatCache& part_for(std::string_view path);
 
-  /// The chunks of a file in this state, or null. Valid until the next `record`.
-  const std::vector<Digest>* find(const FileState& state);
+  /// The chunks of a file in this state, or null. Valid until the next `record`. `path` is its
+  /// path in the tree, which chooses the parts.
+  const std::vector<Digest>* find(const FileState& state, std::string_view path = {});
   /// Makes `find` return these chunks. The caller knows that the file has not changed.
   void assume(const FileState& state, std::vector<Digest> chunks);
   /// Takes note of what the file had when it was read, no earlier than at `read_at` (time of day).
   /// Forgotten at once when the file had changed so shortly before that a later change could leave
   /// no trace in its times: git's rule for racy entries.
-  void record(const FileState& state, std::vector<Digest> chunks, Instant read_at);
+  void record(const FileState& state, std::vector<Digest> chunks, Instant read_at,
+              std::string_view path = {});
 
   /// Writes what was found or recorded since `load`, if anything differs from what was loaded; the
   /// rest is of files that are gone. With a new cache it removes those that were not written for 30
@@ -64,10 +64,11 @@ class StatCache {
 
   static bool read(std::string_view bytes, std::vector<Row>& rows);
   std::string encoded() const;
+  bool covers(std::string_view path) const;
 
   std::string folder_;
   std::string name_;
-  std::string path_;  // of a part
+  std::vector<std::string> paths_;  // of a part
   std::vector<StatCache> parts_;
   std::vector<Row> loaded_;  // ordered by state
   std::vector<Row> recorded_;

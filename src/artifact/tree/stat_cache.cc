@@ -74,13 +74,15 @@ StatCache StatCache::load(const std::string& folder, const std::string& root) {
 }
 
 void StatCache::add_part(std::string path, const std::string& source) {
-  parts_.emplace_back(load(folder_, source + '\0')).path_ = std::move(path);
+  const std::string key = source + '\0';
+  auto part = std::ranges::find(parts_, digest_of(key).hex(), &StatCache::name_);
+  if (part == parts_.end()) part = parts_.insert(part, load(folder_, key));
+  part->paths_.push_back(std::move(path));
 }
 
-StatCache& StatCache::part_for(std::string_view path) {
-  for (StatCache& part : parts_)
-    if (is_at_or_below(path, part.path_)) return part;
-  return *this;
+bool StatCache::covers(std::string_view path) const {
+  return std::ranges::any_of(paths_,
+                             [&](const std::string& root) { return is_at_or_below(path, root); });
 }
 
 bool StatCache::read(std::string_view bytes, std::vector<Row>& rows) {
@@ -108,11 +110,15 @@ bool StatCache::read(std::string_view bytes, std::vector<Row>& rows) {
   return true;
 }
 
-const std::vector<Digest>* StatCache::find(const FileState& state) {
+const std::vector<Digest>* StatCache::find(const FileState& state, std::string_view path) {
+  // Every cache that has the file is asked, because one forgets the rows that were not used.
+  const std::vector<Digest>* of_part = nullptr;
+  for (StatCache& part : parts_)
+    if (const auto* found = part.covers(path) ? part.find(state) : nullptr) of_part = found;
   const auto at =
       std::lower_bound(loaded_.begin(), loaded_.end(), state,
                        [](const Row& row, const FileState& wanted) { return row.state < wanted; });
-  if (at == loaded_.end() || at->state != state) return nullptr;
+  if (at == loaded_.end() || at->state != state) return of_part;
   at->used = true;
   return &at->chunks;
 }
@@ -123,7 +129,15 @@ void StatCache::assume(const FileState& state, std::vector<Digest> chunks) {
                  {state, std::move(chunks), false});
 }
 
-void StatCache::record(const FileState& state, std::vector<Digest> chunks, Instant read_at) {
+void StatCache::record(const FileState& state, std::vector<Digest> chunks, Instant read_at,
+                       std::string_view path) {
+  bool is_of_part = false;
+  for (StatCache& part : parts_) {
+    if (!part.covers(path)) continue;
+    part.record(state, chunks, read_at);
+    is_of_part = true;
+  }
+  if (is_of_part) return;
   const std::int64_t read_at_ns = read_at.since_epoch_ms * 1'000'000;
   if (!is_settled(state.ctime_ns, read_at_ns) || !is_settled(state.mtime_ns, read_at_ns)) return;
   if (chunks.size() != chunk_count(state.size_bytes)) return;

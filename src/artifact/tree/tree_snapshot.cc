@@ -45,7 +45,7 @@ class Snapshotting {
     const FileState state{entry.device, entry.inode, entry.size_bytes, entry.mtime_ns,
                           entry.ctime_ns};
     const std::vector<Digest>* chunks =
-        cache_ != nullptr ? cache_->part_for(entry.path).find(state) : nullptr;
+        cache_ != nullptr ? cache_->find(state, entry.path) : nullptr;
     if (chunks == nullptr) return unread_.push_back(file);
     made.mtime_ns = entry.mtime_ns;
     made.size_bytes = entry.size_bytes;
@@ -120,7 +120,7 @@ class Snapshotting {
       if (!added.ok()) return added;
     }
     if (piece.is_last && cache_ != nullptr)
-      cache_->part_for(made.path).record(FileState::of(*piece.status), made.chunks, now_);
+      cache_->record(FileState::of(*piece.status), made.chunks, now_, made.path);
     return success();
   }
 
