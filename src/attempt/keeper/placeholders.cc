@@ -29,19 +29,23 @@ std::string_view mark_of(const artifact::WithheldRow& row) {
   return mark.substr(0, std::min<std::uint64_t>(mark.size(), row.size_bytes));
 }
 
-/// A read would cause an event, so the file is mapped. The kernel copies from the mapping, because
-/// this process would get SIGBUS if the job had truncated the file.
 bool has_mark(int file, const artifact::WithheldRow& row) {
+  ::lseek(file, 0, SEEK_SET);
+  return posix::read_bytes(file, mark_of(row).size()) == mark_of(row);
+}
+
+/// Unlike `has_mark`, this causes no event. The kernel copies from the mapping, because this
+/// process would get SIGBUS if the job had truncated the file. Returns false if it cannot tell.
+bool has_lost_mark(int file, const artifact::WithheldRow& row) {
   const std::string_view mark = mark_of(row);
   const Result<posix::Pipe> pipe = posix::make_pipe();
+  if (!pipe.ok()) return false;
   void* const start = ::mmap(nullptr, mark.size(), PROT_READ, MAP_SHARED, file, 0);
-  if (start == MAP_FAILED) return true;
-  const bool is_marked =
-      !pipe.ok() ||
-      (std::cmp_equal(::write(pipe.value().write.get(), start, mark.size()), mark.size()) &&
-       posix::read_bytes(pipe.value().read.get(), mark.size()) == mark);
+  if (start == MAP_FAILED) return false;
+  const ssize_t copied = ::write(pipe.value().write.get(), start, mark.size());
   ::munmap(start, mark.size());
-  return is_marked;
+  return std::cmp_less(copied, mark.size()) ||
+         posix::read_bytes(pipe.value().read.get(), mark.size()) != mark;
 }
 
 struct stat status_of(int file) {
@@ -211,7 +215,7 @@ void Placeholders::apply_events(Item& item) {
   std::vector<Kind>& events = site_.placeholder_events->by_watch[item.watch];
   if (events.empty()) return;
   const int file = item.file.get();
-  const bool is_replaced = is_file && !has_mark(file, *item.row);
+  const bool is_replaced = is_file && has_lost_mark(file, *item.row);
   // The job may have read it since the events were taken.
   if (is_replaced && site_.placeholder_events->take()) site_.stir();
   bool has_read = false;
