@@ -1171,7 +1171,7 @@ as a read. Opening one of its other files fails as if that did not exist.
 
 A worker that cannot observe reads, such as a Mac, refuses a job that has withheld files. On NFS, and
 after an append, the job is stopped just after the read instead of before it. Its latest output, its appended text
-and the files that it changed from a second before the read, are then discarded.
+and the files that it changed from a second before the read are then discarded.
 
 ## Prefetching
 
@@ -1195,7 +1195,8 @@ Other absolute paths refer to the worker's disk, and files there are not output 
 The job runs at another path if the mount is impossible, and for a Python
 call, which would lose its warm interpreter. But if another directory is at the project's path, or
 an argument, variable, link or file of the job contains that path, the worker mounts the copy or
-declines the job. With *--no-same-path*, only a worker that has another directory there declines it.
+declines the job. The system worker cannot mount it below another account's directory in a place
+that everybody can write to, such as _/tmp_. With *--no-same-path*, only a worker that has another directory there declines it.
 
 In the private queue and on a shared disk, the project's path leads to the project itself, and a
 program that stores its own directory stores that of one attempt. A later job cannot write there.
