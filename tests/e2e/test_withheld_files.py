@@ -114,6 +114,7 @@ def test_results_go_to_the_next_job_but_a_sweep_starts_fresh(sh):
     assert [sh(f"gpl run {AWAY} -- sh train.sh --lr=1") for _ in range(2)] == ["fresh", "model"]
     assert sh(f"gpl run {AWAY} --grid lr=2,3 --out out -- sh train.sh --lr={{lr}}").count("fresh") == 2
     assert fates(sh)["0_lr=2"] == "withheld"
+    assert sh(f"gpl run {AWAY} --grid lr=4 -- sh train.sh --lr={{lr}}").endswith("fresh")
 
 
 @pytest.mark.parametrize("command, output", [("sh -u ./train.sh", "fresh"), ("env A=1 sh train.sh model=a", "fresh"),

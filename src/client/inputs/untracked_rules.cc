@@ -4,12 +4,14 @@
 #include <ranges>
 
 #include "gpl/client/file_fates.h"
+#include "gpl/core/grid.h"
 #include "gpl/core/job_paths.h"
 
 namespace gpl::client {
 
 UntrackedRules::UntrackedRules(const JobDescription& job) : job_(job) {
-  if (std::holds_alternative<Array>(job.shape) && count_tasks(job.shape) > 1)
+  if (grid_of(job) != nullptr ||
+      (std::holds_alternative<Array>(job.shape) && count_tasks(job.shape) > 1))
     program_ = program_of(job.spec);
 }
 
