@@ -1176,9 +1176,10 @@ tree+, remark+, has upper+)
 	watermark. It names an attempt such that neither it nor a later task of its
 	assignment has started, even if the machine has crashed.
 
-*9 needs files* (attempt, job, can overlay)
+*9 needs files* (attempt, job, can overlay, overlay costs namespace+)
 	The attempt can start soon, and the keeper has no copy of its files. The message
-	is repeated to a peer that connects later.
+	is repeated to a peer that connects later. _Overlay costs namespace_ means that an
+	overlay would put the attempt into a user namespace that it does not otherwise need.
 
 *10 probed* (health)
 	The health of a replica has changed.

@@ -1145,9 +1145,11 @@ gpl detects a changed file by its size and times. Repeated writes through a memo
 such as *numpy.memmap*, may change neither, and the job then gets the earlier content.
 Flush the mapping before each submission, or *touch* the file.
 
-A worker mounts a copy of more than 200 files or 8 MiB as an overlay, if the system allows
-it, so that only modified files are copied. *overlay = false* in *gpl.toml*(5) disables
-this. The project's other files normally do not count. An overlay has two visible effects:
+A worker mounts a copy of more than 20,000 files or 256 MiB as an overlay, if the system allows
+it, so that only modified files are copied. The threshold is 200 files or 8 MiB if the overlay
+needs no user namespace, or if the job has one anyway, as when its copy is mounted at the project's path.
+The project's other files normally do not count. *overlay = false* in *gpl.toml*(5) disables
+overlays. An overlay has two visible effects:
 
 - *rename*(2) of a staged directory fails with EXDEV. *mv*(1) handles this.
 - Unless the worker is root or the system worker, the job runs in a user namespace. It keeps its

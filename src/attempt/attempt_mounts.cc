@@ -227,6 +227,15 @@ bool AttemptMounts::mount(const std::string& lower) {
   return view_ != nullptr;
 }
 
+bool AttemptMounts::overlay_costs_namespace() const {
+  if (::geteuid() == 0 || isolation_) return false;
+  const Requirement& needs = order_.description.requirement;
+  // A container's runtime mounts the project by itself.
+  if (!*needs.image && (*needs.same_path || is_away())) return false;
+  const std::optional<probe::DeviceNodes> nodes = nodes_to_hide();
+  return !nodes || nodes->empty();
+}
+
 Status AttemptMounts::complete(std::shared_ptr<JobCache>& cache) {
   if (isolation_ && !mounts_)
     if (Status isolated = isolate(""); !isolated.ok()) return isolated;

@@ -27,6 +27,8 @@ class AttemptMounts {
   std::optional<JobAccount> account() const;
   /// See AttemptRun::mount.
   bool mount(const std::string& lower);
+  /// Whether an overlay would be the attempt's only reason for a user namespace.
+  bool overlay_costs_namespace() const;
   /// Makes the remaining mounts. Resets `cache` if the job cannot reach it.
   Status complete(std::shared_ptr<JobCache>& cache);
   /// The process whose mount namespace a job without isolation enters, or 0.

@@ -10,8 +10,8 @@ def test_rootless_podman_runs_a_large_tree_and_keeps_its_pause_process(run):
     (run.config / "containers" / "containers.conf").write_text(PODMAN_SETTINGS.format(base=run.home))
     (run.config / "containers" / "storage.conf").write_text('[storage]\ndriver = "vfs"\n')
     run.env["XDG_RUNTIME_DIR"] = str(run.home)
-    for number in range(3000):  # enough for an overlay
-        (run.work / f"file{number}").write_text(f"{number}\n" * 5000)
+    run.bash("truncate -s 257M large", check=True)  # enough for an overlay
+    (run.work / "file7").write_text("7\n")
     run.command("chown", "-R", f"{NOBODY}:{NOBODY}", run.base, check=True)
     run.command(*as_nobody(), "sh", "-c", "tar --owner=0 --group=0 -C ../root -c . | podman import - localhost/tools"
                 " && podman system migrate", check=True)

@@ -27,6 +27,7 @@ def way(run, request):
         require("overlay")
     if request.param == "overlay of a user":
         require("user_overlay")
+        run.bash("truncate -s 257M large", check=True)
         run.give_to_nobody()
         os.chown(run.config / "gpl", NOBODY, NOBODY)
         before = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", f"--groups={GROUP}"]
@@ -76,6 +77,14 @@ def test_a_job_finds_the_same_in_every_way(way):
     (run.work / "d0").rename(run.work / "moved")
     (run.work / "d1" / "1").write_text("edited\n")
     assert run("run", "--", "cat", "moved/3", "d1/1").stdout == b"3\nedited\n"
+
+
+@needs("other_users", "user_overlay")
+@pytest.mark.parametrize("way", ["overlay of a user"], indirect=True)
+def test_a_tree_that_is_quick_to_copy_causes_no_user_namespace(way):
+    os.truncate(way.work / "large", 9 << 20)
+    done = way("run", "--", "readlink", "/proc/self/ns/user", text=True)
+    assert (done.returncode, done.stdout.strip()) == (0, os.readlink("/proc/self/ns/user"))
 
 
 @needs("ptrace")

@@ -73,9 +73,9 @@ struct Staged {
   bool can_be_shared = false;  ///< with attempts that come later: they are few and small
   std::string lower =
       {};  ///< instead: a folder with them that is not to be written to, for an overlay
-  std::int32_t errno_value = 0;      ///< with `why_not`, as of FailedToStart
-  Added<ContentId> tree = {};        ///< of the files; "": that of the launch spec
-  Added<std::string> remark = {};    ///< for the attempt's standard error
+  std::int32_t errno_value = 0;    ///< with `why_not`, as of FailedToStart
+  Added<ContentId> tree = {};      ///< of the files; "": that of the launch spec
+  Added<std::string> remark = {};  ///< for the attempt's standard error
   /// The staged directory is an upper layer, with the differences between `lower` and `tree`.
   Added<bool> has_upper = {};
   friend bool operator==(const Staged&, const Staged&) = default;
@@ -289,6 +289,8 @@ struct NeedsFiles {
   Fence attempt;
   JobId job;
   bool can_overlay = false;  ///< as far as is known
+  /// An overlay would put the attempt into a user namespace that it does not otherwise need.
+  Added<bool> overlay_costs_namespace = {};
   friend bool operator==(const NeedsFiles&, const NeedsFiles&) = default;
 };
 struct ExecGrew {

@@ -202,7 +202,8 @@ void Admission::ask_for_files(const KeptAttempt& run) {
           !(run.mounts().isolation() != nullptr &&
             (run.order().description.checkpoint ||
              *layout_of(run.order().description.spec).withholds)) &&
-          !probe::needs_host_mounts(run.order().description.requirement, deps_.site.offer.host)});
+          !probe::needs_host_mounts(run.order().description.requirement, deps_.site.offer.host),
+      run.mounts().overlay_costs_namespace()});
 }
 
 void Admission::take_staged(const wire::to_keeper::Staged& staged) {

@@ -9,8 +9,13 @@
 namespace gpl::peer {
 
 void AttemptFiles::bring_files(const wire::from_keeper::NeedsFiles& needs) {
-  const auto [entry, is_new] = bringing_.try_emplace(
-      needs.attempt, Bringing{needs.job, {}, {}, needs.can_overlay && deps_.allows_overlays});
+  using Overlay = Staging::Overlay;
+  // A user namespace breaks sudo and `rsync -a`, so it must save more than a second.
+  const Overlay overlay = !needs.can_overlay || !deps_.allows_overlays ? Overlay::never
+                          : *needs.overlay_costs_namespace             ? Overlay::unless_shared
+                                                                       : Overlay::gladly;
+  const auto [entry, is_new] =
+      bringing_.try_emplace(needs.attempt, Bringing{needs.job, {}, {}, overlay});
   if (is_new) bring(needs.attempt, entry->second);
 }
 
@@ -91,9 +96,8 @@ bool AttemptFiles::take_tree(const Fence& attempt, Bringing& bringing,
 /// hand their copies on.
 void AttemptFiles::stage(const Fence& attempt, const Bringing& bringing, bool is_short) {
   using Overlay = Staging::Overlay;
-  const Overlay overlay = !bringing.can_overlay ? Overlay::never
-                          : is_short            ? Overlay::unless_shared
-                                                : Overlay::gladly;
+  const Overlay overlay =
+      is_short && bringing.overlay == Overlay::gladly ? Overlay::unless_shared : bringing.overlay;
   const auto staged = [this, attempt](Bringing& here, const Result<Staging::Files>& files) {
     files.ok() ? report(attempt, files.value()) : fail_to_bring(attempt, here, files.error());
   };

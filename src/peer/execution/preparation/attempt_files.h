@@ -56,8 +56,8 @@ class AttemptFiles {
   struct Bringing {
     JobId job;
     ContentId tree;
-    std::optional<std::uint64_t> pin;  ///< that it comes under
-    bool can_overlay = false;
+    std::optional<std::uint64_t> pin;                    ///< that it comes under
+    Staging::Overlay overlay = Staging::Overlay::never;  ///< the most that the keeper allows
     bool failed_once = false;
     std::string checkpoint = {};  ///< its folder
     std::string directory = {};   ///< of its JobLayout

@@ -1,5 +1,7 @@
 #include "peer/execution/preparation/job_prefetch.h"
 
+#include <unistd.h>
+
 #include <utility>
 
 #include "gpl/core/fit.h"
@@ -15,11 +17,29 @@ bool needs_sent_environment(const Requirement& asked, const DataSet& set, const 
          !has_python(self, *asked.python);
 }
 
+/// Predicts the choice of AttemptFiles. Only the keeper can tell whether this machine has the
+/// project's directory, so a job that came through another peer is assumed to get a mount there.
+Staging::Overlay predict_overlay(const JobRecord& job, PeerId self) {
+  const JobDescription& description = *job.description;
+  if (*description.requirement.no_same_path) return Staging::Overlay::never;
+  const bool is_short = std::holds_alternative<Array>(description.shape) || description.spec.calls;
+  const bool is_mounted =
+      *description.requirement.same_path ||
+      (job.submitter.peer != self && !layout_of(description.spec).identity->empty());
+  return !is_short && (is_mounted || ::geteuid() == 0) ? Staging::Overlay::gladly
+                                                       : Staging::Overlay::unless_shared;
+}
+
 }  // namespace
 
 JobPrefetch::JobPrefetch(const Dependencies& deps, const JobRecord& job, const PeerView& self,
                          std::function<void(const Status&)> done)
-    : deps_(deps), id_(job.id), job_(job.description), done_(std::move(done)), tree_(job_->tree) {
+    : deps_(deps),
+      id_(job.id),
+      job_(job.description),
+      done_(std::move(done)),
+      overlay_(predict_overlay(job, deps.local.identity.peer)),
+      tree_(job_->tree) {
   std::vector<ContentId> trees = trees_of(*job_);
   for (const DataSet& set : job_->requirement.data) {
     if (needs_sent_environment(job_->requirement, set, self))
@@ -74,12 +94,10 @@ void JobPrefetch::unpack_environments() {
 
 void JobPrefetch::unpack_tree() {
   if (!deps_.allows_overlays) return done_(success());
-  const bool is_short = std::holds_alternative<Array>(job_->shape) || job_->spec.calls;
-  deps_.storage.staging().unpack_ahead(
-      ticket_, DiskSpace::of(deps_.local.state_folder), tree_,
-      is_short ? Staging::Overlay::unless_shared : Staging::Overlay::gladly,
-      job_->checkpoint ? job_->checkpoint->folder : "", layout_of(job_->spec).directory,
-      [this] { done_(success()); });
+  deps_.storage.staging().unpack_ahead(ticket_, DiskSpace::of(deps_.local.state_folder), tree_,
+                                       overlay_, job_->checkpoint ? job_->checkpoint->folder : "",
+                                       layout_of(job_->spec).directory,
+                                       [this] { done_(success()); });
 }
 
 }  // namespace gpl::peer

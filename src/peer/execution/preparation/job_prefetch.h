@@ -44,6 +44,7 @@ class JobPrefetch {
   JobId id_;
   std::shared_ptr<const JobDescription> job_;
   std::function<void(const Status&)> done_;
+  Staging::Overlay overlay_;
   std::uint64_t pin_ = deps_.storage.pulls().background_pin();
   ContentId tree_;                     ///< that an attempt will stage
   std::vector<DataSet> environments_;  ///< still to be unpacked
