@@ -152,12 +152,15 @@ int supervise_private_peer(const config::Folders& folders, const Service& servic
         announcement.hand_to_child();
         posix::set_process_title("gpl-queue-watch");
       });
-  if (!is_supervisor || exit_code <= 128) return exit_code;
+  // These signals are requests to stop. They kill a peer that is starting or already exiting.
+  const int signal = exit_code - 128;
+  if (!is_supervisor || signal <= 0 || signal == SIGTERM || signal == SIGINT || signal == SIGHUP)
+    return exit_code;
   ::sigprocmask(SIG_SETMASK, &blocked, nullptr);
   ::signal(SIGCHLD, SIG_DFL);
   early_crashes = posix::awake_clock() - started_at < seconds(60) ? early_crashes + 1 : 0;
   const bool gives_up = early_crashes > max_early_crashes;
-  cli::complain("the peer was killed by signal " + std::to_string(exit_code - 128) +
+  cli::complain("the peer was killed by signal " + std::to_string(signal) +
                 (gives_up ? " again. The next command restarts it" : ". Restarting it"));
   if (gives_up) return exit_code;
   ::usleep(static_cast<useconds_t>(100'000 * early_crashes));

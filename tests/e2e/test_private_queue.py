@@ -246,6 +246,16 @@ def test_waiting_jobs_continue_after_a_crash_without_a_client(run):
     eventually(done.exists)
 
 
+def test_a_repeated_sigterm_does_not_restart_the_queue(run):
+    ok(run, "run", "--", "true")
+    peer, deadline = peer_of(run), time.monotonic() + 30
+    with contextlib.suppress(ProcessLookupError):
+        while time.monotonic() < deadline:
+            os.kill(peer, signal.SIGTERM)
+            time.sleep(0)
+    eventually(lambda: not alive(), 10, "that the queue stays stopped")
+
+
 def test_a_number_that_cannot_be_recorded_is_an_error(run):
     ok(run, "run", "--", "true")
     [counter] = run.state.glob("gpl/*/jobs/last")
