@@ -171,14 +171,16 @@ void Keeper::stir() {
   loop_.at_end_of_turn([this] {
     stirred_ = false;
     step();
-    if (is_over()) return leave();
-    set_wake();
+    // With two readings of the clock, both could miss a deadline between them.
+    const Moment now = loop_.now();
+    if (is_over(now)) return leave();
+    set_wake(now);
   });
 }
 
 /// A timer that rings too early costs a step, and one that is set anew each time a system call.
-void Keeper::set_wake() {
-  const Moment at = wake_at();
+void Keeper::set_wake(Moment now) {
+  const Moment at = wake_at(now);
   if (wake_.pending() && wakes_at_ == at) return;
   wakes_at_ = at;
   wake_ = loop_.at(at, [this] { stir(); });
@@ -186,14 +188,13 @@ void Keeper::set_wake() {
 
 /// What has ended is on disk, where the next keeper finds it. What has not begun needs a peer, and
 /// is ordered anew when one comes.
-bool Keeper::is_over() const {
+bool Keeper::is_over(Moment now) const {
   if (ends_.is_busy() || sync_.is_busy()) return false;
   for (const auto& [fence, run] : attempts_)
     if (run->has_begun() || run->follows()) return false;
   const auto lives = [&](const auto& holder) { return family_.has(holder); };
   if (attempts_.empty() && std::any_of(site_.views.begin(), site_.views.end(), lives)) return false;
   if (retiring_ || ending_) return !shuts_down_with_peer_;
-  const Moment now{posix::boot_clock().since_epoch_ms};
   return !peer_ && now >= peer_expected_until_ && !removal_.is_busy();
 }
 
@@ -306,8 +307,7 @@ void Keeper::tell_growth() {
   }
 }
 
-Moment Keeper::wake_at() const {
-  const Moment now{posix::boot_clock().since_epoch_ms};
+Moment Keeper::wake_at(Moment now) const {
   constexpr Duration longest = seconds(3600);
   Moment wake = held_.wake_at().value_or(now + longest);
   for (const auto& [fence, run] : attempts_) {

@@ -55,12 +55,12 @@ class Keeper {
   // The steps.
   void stir();
   void step();
-  void set_wake();
+  void set_wake(Moment now);
   void step_attempts();
   void tell_growth();
   void tidy();
-  Moment wake_at() const;
-  bool is_over() const;
+  Moment wake_at(Moment now) const;
+  bool is_over(Moment now) const;
   void leave();
 
   void give_up_all();
@@ -110,8 +110,8 @@ class Keeper {
   SpareRoom spare_room_{beginning_.folders.descriptor()};
 
   std::unique_ptr<KeeperLink> peer_;
-  std::unique_ptr<KeeperLink> newcomer_;  ///< has yet to say hello
-  Moment peer_expected_until_;            ///< while there is none
+  std::unique_ptr<KeeperLink> newcomer_;              ///< has yet to say hello
+  Moment peer_expected_until_;                        ///< while there is none
   std::optional<wire::to_keeper::Recover> recovery_;  ///< waits for the journal to be idle
   std::map<Fence, Watched> watched_;
   std::map<Fence, std::uint64_t> input_told_;
