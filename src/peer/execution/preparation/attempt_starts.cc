@@ -66,8 +66,8 @@ bool AttemptStarts::prepare_podman() {
   return false;
 }
 
-AttemptStarts::Readiness AttemptStarts::prepare(const PreparedAttempts& starting,
-                                                std::vector<wire::Secret> secrets) {
+AttemptStarts::Readiness AttemptStarts::prepare(PreparedAttempts& starting) {
+  LaunchSpec& launch = starting.launch;
   const std::optional<PeerOffer>& machine = deps_.lender.probed();
   if (const Requirement& asked = starting.order.description.requirement; *asked.image) {
     if (!machine) return Later{true};
@@ -92,38 +92,40 @@ AttemptStarts::Readiness AttemptStarts::prepare(const PreparedAttempts& starting
       return FailedToStart{EBUSY, 125, "no direct connection to " + gang->peers.front()};
     const std::optional<wire::GangPlan> plan = gang_plan_of(deps_, gang_keys_, order);
     if (!plan) return Later{true};
-    secrets.push_back({wire::gang_plan_variable, hex_of_bytes(wire::encode(*plan))});
+    launch.secrets.push_back({wire::gang_plan_variable, hex_of_bytes(wire::encode(*plan))});
   }
   const auto addresses =
-      deps_.service_addresses.variables_for(starting.order.description, starting.isolation);
+      deps_.service_addresses.variables_for(starting.order.description, launch.isolation);
   if (!addresses.ok()) return FailedToStart{EBUSY, 125, "--service: " + addresses.error().message};
-  return Ready{std::move(secrets), addresses.value()};
+  launch.service_variables = addresses.value();
+  return Ready{};
 }
 
-void AttemptStarts::start(PreparedAttempts starting, const Ready& ready) {
-  std::ranges::copy(ready.variables, std::back_inserter(starting.order.description.spec.env));
-  const bool followed = deps_.watch.is_attached(starting.order.job);
-  if (const AttemptOrder& order = starting.order;
-      (order.description.on_loss == OnLoss::restart || is_service(order.description) ||
-       *order.description.preemptible ||
-       (deps_.local.is_ephemeral && order.description.retries == 0)) &&
+void AttemptStarts::start(PreparedAttempts starting) {
+  const AttemptOrder& order = starting.order;
+  const JobDescription& job = order.description;
+  LaunchSpec& launch = starting.launch;
+  const bool followed = deps_.watch.is_attached(order.job);
+  std::string remark;
+  if ((job.on_loss == OnLoss::restart || is_service(job) || *job.preemptible ||
+       (deps_.local.is_ephemeral && job.retries == 0)) &&
       order.try_number > 1)
-    starting.remark = std::string("gpl: restarting the ") +
-                      (is_service(order.description)    ? "replica"
-                       : *order.description.preemptible ? "preemptible job"
-                                                        : "job") +
-                      " on " + deps_.local.identity.name + " (attempt " +
-                      std::to_string(order.try_number) + ")\n" + starting.remark.value_or("");
-  if (const auto grace = own_grace(starting.order, deps_.limits);
-      grace && grace != (*starting.order.description.spec.stop)->grace)
-    starting.remark = starting.remark.value_or("") + "gpl: warning: " + deps_.local.identity.name +
-                      " limits --grace to " + format_duration(*grace) + "\n";
-  wire::to_keeper::Start start{std::move(starting.order), ready.secrets, followed,
-                               starting.remark.value_or("") + starting.input_remark,
-                               starting.submitter};
+    remark = std::string("gpl: restarting the ") +
+             (is_service(job)    ? "replica"
+              : *job.preemptible ? "preemptible job"
+                                 : "job") +
+             " on " + deps_.local.identity.name + " (attempt " + std::to_string(order.try_number) +
+             ")\n";
+  remark += launch.python_remark;
+  if (const auto grace = own_grace(order, deps_.limits); grace && grace != (*job.spec.stop)->grace)
+    remark += "gpl: warning: " + deps_.local.identity.name + " limits --grace to " +
+              format_duration(*grace) + "\n";
+  wire::to_keeper::Start start{order_for_keeper(std::move(starting.order), launch),
+                               std::move(launch.secrets), followed, remark + launch.input_remark,
+                               launch.submitter};
   start.limits = deps_.limits;
   start.limits->memory_bytes = start.order.allocation.memory_bytes;
-  if (starting.isolation) *start.isolation = std::move(*starting.isolation);
+  if (launch.isolation) *start.isolation = std::move(*launch.isolation);
   start.order.fence = starting.attempts.front();
   for (const Fence& each : std::span(starting.attempts).subspan(1))
     start.others.push_back(each.task);

@@ -16,18 +16,16 @@
 #include "peer/execution/lender.h"
 #include "peer/execution/neighbours.h"
 #include "peer/execution/output/output_feed.h"
+#include "peer/execution/preparation/launch_spec.h"
 #include "peer/execution/services/service_addresses.h"
 
 namespace gpl::peer {
 
 /// Attempts with one launch spec.
 struct PreparedAttempts {
-  AttemptOrder order;
-  std::vector<Fence> attempts;             ///< that are to be started by it, and were not stopped
-  std::optional<std::string> remark = {};  ///< nothing: its Python is not found yet
-  Submitter submitter = {};
-  std::optional<Isolation> isolation = {};
-  std::string input_remark = {};
+  AttemptOrder order;           ///< as it was assigned
+  std::vector<Fence> attempts;  ///< those that have not been stopped
+  LaunchSpec launch;
 };
 
 /// Hands prepared attempts to the keeper once this machine can run them. Used on the loop's thread.
@@ -47,10 +45,7 @@ class AttemptStarts {
     ResourceLimits limits = {};  ///< the memory limit comes from each job
     bool isolates_jobs = false;
   };
-  struct Ready {
-    std::vector<wire::Secret> secrets;
-    std::vector<EnvironmentVariable> variables;
-  };
+  struct Ready {};
   struct Later {
     bool is_brief = false;
   };
@@ -59,9 +54,9 @@ class AttemptStarts {
   explicit AttemptStarts(const Dependencies& deps) : deps_(deps) {}
 
   bool isolates_jobs() const { return deps_.isolates_jobs; }
-  /// Checks the keeper, claims the resources, and finds the job's gang and services.
-  Readiness prepare(const PreparedAttempts& starting, std::vector<wire::Secret> secrets);
-  void start(PreparedAttempts starting, const Ready& ready);
+  /// Checks the keeper, claims the resources, and adds the gang and services to the launch spec.
+  Readiness prepare(PreparedAttempts& starting);
+  void start(PreparedAttempts starting);
 
  private:
   /// Returns true once rootless podman is ready for a job.

@@ -32,7 +32,7 @@
 namespace gpl::peer {
 
 /// Fetches an attempt's inputs, Python environment and secrets, from this peer or from others,
-/// and passes the attempt to AttemptStarts.
+/// and passes the attempt to AttemptStarts. `run_step` lists the steps. Used on the loop's thread.
 class Preparation {
  public:
   struct Dependencies {
@@ -71,46 +71,56 @@ class Preparation {
 
  private:
   struct Starting : PreparedAttempts {
-    std::optional<Moment> secrets_due = {};  ///< they were not found yet
-    std::optional<Moment> values_due = {};   ///< likewise, for encrypted values
-    std::string fallback_warning = {};       ///< why it runs without its locked environment
-    bool is_activated = false;
-    bool has_arguments = false;
-    std::uint64_t pin = 0;  ///< that they come under
+    std::size_t step = 0;    ///< the index of the current step
+    bool is_paused = false;  ///< it waits for `retry`, and no callback is pending
     bool failed_once = false;
-    bool has_tree = false;  ///< the order names the composed one
+    std::uint64_t pin = 0;              ///< of the tree that is being fetched
+    std::optional<Moment> values_due;   ///< the deadline, set when a search has failed
+    std::optional<Moment> secrets_due;  ///< likewise
+    std::string fallback_warning;       ///< why it runs without its locked environment
+    Ticket ticket;                      ///< guards every callback that refers to this entry
   };
 
-  std::map<Fence, Starting>::iterator starting_with(const Fence& attempt);
-  void fail(const Fence& attempt, const FailedToStart& failed, bool everywhere = false);
-  void find_values(const Fence& attempt, Starting& starting);
-  void find_account(const Fence& attempt, Starting& starting);
-  void find_inputs(const Fence& attempt, Starting& starting);
-  void find_arguments(const Fence& attempt, Starting& starting);
-  void unpack_arguments(const Fence& attempt, const ContentId& tree);
-  void fail_to_start(const Fence& attempt, Starting& starting, const std::string& what,
-                     const Error& why);
-  void fail_on_input(const Fence& attempt, Starting& starting, const std::string& what,
-                     const Error& why);
-  /// The attempts wait in the queue, without resources and without using a retry.
-  void give_back(const Fence& attempt, const std::string& reason);
-  void find_tools(const Fence& attempt, Starting& starting);
-  void activate_tools(const Fence& attempt, Starting& starting, const std::string& root);
-  void find_python(const Fence& attempt, Starting& starting);
-  void find_locked(const Fence& attempt, Starting& starting);
-  void use_locked(const Fence& attempt, Starting& starting, const LockedEnvironments::Found& found);
-  void activate_python(const Fence& attempt, Starting& starting);
-  void find_secrets(const Fence& attempt, Starting& starting);
-  void start(const Fence& attempt, std::vector<wire::Secret> secrets);
+  void run_step(Starting& entry);
+  void next_step(Starting& entry);
+  void retry_later(Starting& entry, bool is_brief = false);
+  /// Returns false if the error is final.
+  bool retry_after_error(Starting& entry, const Error& why);
+  void retry(const Fence& attempt);
+
+  // A step ends by calling next_step, by pausing or by failing, possibly from a callback. That may
+  // destroy the entry, so it must be the step's last action.
+  void find_sealed_values(Starting& entry);
+  void find_stored_values(Starting& entry);
+  void find_account(Starting& entry);
+  void find_inputs(Starting& entry);
+  void find_arguments(Starting& entry);
+  void find_tools(Starting& entry);
+  void activate_tools(Starting& entry);
+  void find_locked(Starting& entry);
+  void find_python(Starting& entry);
+  void activate_python(Starting& entry);
+  void find_secrets(Starting& entry);
+  void start(Starting& entry);
+
+  void find_values(Starting& entry, bool is_sealed);
+  void unpack_arguments(Starting& entry, const ContentId& tree);
+  void use_locked(Starting& entry, const LockedEnvironments::Found& found);
+  void handle_unbuilt(Starting& entry, const std::string& build_error);
   bool has_unprepared_predecessor(const Fence& attempt) const;
   void resume_awaiting();
-  void retry(const Fence& attempt);
+  void fail(Starting& entry, const FailedToStart& failed, bool everywhere = false);
+  void retry_or_fail(Starting& entry, const std::string& what, const Error& why);
+  void fail_on_input(Starting& entry, const std::string& what, const Error& why);
+  /// The attempts wait in the queue, without resources and without using a retry.
+  void give_back(const Starting& entry, const std::string& reason);
+  std::map<Fence, Starting>::iterator starting_with(const Fence& attempt);
   void cancel_unwanted_inputs(JobId job);
 
   Dependencies deps_;
   std::optional<Pool> account_threads_;  ///< a hung user directory must not occupy the peer's pool
   std::optional<Strand> accounts_;       ///< a new owner's account is created once
-  std::map<Fence, Starting> starting_;   ///< by what was the first of its attempts
+  std::map<Fence, Starting> starting_;   ///< by `order.fence`
   std::set<Fence> awaiting_turn_;        ///< prepared, but behind another job of their slot
   posix::Timer resumption_;
   std::optional<Strand> unpacking_;
