@@ -353,8 +353,10 @@ upload bytes+, forward for?+)
 
 *2 put chunks* (bundle, file+, index+)
 	Uploads up to 4096 chunks of at most 4 MiB in total. The bundle starts with one
-	byte: 1 if the rest is a single zstd frame, otherwise 0. Each chunk follows as its
-	ID, its size (4 bytes, big-endian) and its data. There is no response. If a chunk
+	byte, its encoding. With 0, each chunk follows as its ID, its size (4 bytes,
+	big-endian) and its data. With 1, a single zstd frame holds those bytes. With 2,
+	the frame holds them grouped by position: the bytes at offsets 0, 4, 8 and so on,
+	then likewise from offsets 1, 2 and 3. There is no response. If a chunk
 	does not match its ID or cannot be stored, the next commit tree is refused with
 	that reason. _File_ and _index_ are optional hints. They state that the bundle
 	holds only chunk number _index_ of a large file, which lets the peer store that file

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <array>
+#include <chrono>
 #include <compare>
 #include <cstddef>
 #include <cstdint>
@@ -127,8 +128,24 @@ class ChunkSink {
   virtual void progressed(std::uint64_t /*read_bytes*/, std::uint64_t /*all_bytes*/) {}
 };
 
-/// Chunks that travel in one message: u8 1 if the rest is one zstd frame, else 0; then of each
-/// chunk its id, u32 size (big-endian), its bytes. Large chunks share their memory with the bundle.
+/// Chooses the zstd level for one link. The level rises only while the sender waits for a link that
+/// is slower than one core's output at the higher level. Not thread-safe.
+class CompressionLevel {
+ public:
+  static constexpr int fastest = 1;
+
+  /// Records one message: its size after compression, and how long the link blocked the sender.
+  void sent(std::uint64_t wire_bytes, std::chrono::nanoseconds waited);
+  int level() const { return level_; }
+
+ private:
+  int level_ = fastest;
+  std::uint64_t wire_bytes_ = 0;  ///< since the last decision, like `waited_`
+  std::chrono::nanoseconds waited_{};
+};
+
+/// The chunks of one message; see "put chunks" in gpl-protocol(7) for the format. Large chunks
+/// share their memory with the bundle.
 class Bundle {
  public:
   static constexpr std::size_t most_chunks = 4096;
@@ -143,8 +160,9 @@ class Bundle {
   }
   /// Requires room.
   void add(const Chunk& chunk);
-  /// Its bytes; it is empty then. `over_network`: compressed if that pays.
-  ByteChain close(bool over_network);
+  /// Its bytes; it is empty then. `over_network`: compressed if that pays. Floating-point data
+  /// ignores `level`, because a higher level does not make it smaller.
+  ByteChain close(bool over_network, int level = CompressionLevel::fastest);
   /// Of bytes that may come from anybody: each chunk is verified. Code::invalid.
   static Result<std::vector<Chunk>> open(const ByteChain& bundle);
 
@@ -155,11 +173,7 @@ class Bundle {
 };
 
 /// One zstd frame that tells its content's size.
-std::string compress(std::string_view bytes);
-/// The same, or nothing where it does not pay. It pays when it saves a tenth, and a block of the
-/// file system (4 KiB). Of large pieces four samples are tried first, so that content that is
-/// compressed already costs next to nothing.
-std::optional<std::string> compress_if_it_pays(const ByteChain& bytes);
+std::string compress(std::string_view bytes, int level = CompressionLevel::fastest);
 
 /// The content of one frame. Code::invalid when it is none, or is of more than `max_bytes`.
 Result<std::string> decompress(std::string_view frame, std::size_t max_bytes);

@@ -38,7 +38,11 @@ const unsigned char* as_bytes(std::string_view text) {
   return reinterpret_cast<const unsigned char*>(text.data());
 }
 
-constexpr int zstd_level = 1;  // a submit waits for it
+// The first byte of a bundle.
+enum class Encoding : char { raw, zstd, grouped_zstd };
+
+// Four byte positions also separate the exponents of 16-bit numbers, as well as two positions do.
+constexpr std::size_t stride = 4;
 constexpr std::size_t block_bytes = 4096;
 constexpr std::size_t sample_bytes = 16 << 10;
 constexpr std::size_t samples = 4;
@@ -50,9 +54,68 @@ bool pays(std::size_t before, std::size_t after) {
 
 std::string sample_of(const ByteChain& bytes) {
   std::string sample;
-  for (std::size_t i = 0; i < samples; ++i)
-    sample += bytes.substr((bytes.size() - sample_bytes) / (samples - 1) * i, sample_bytes);
+  const std::size_t step = (bytes.size() - sample_bytes) / (samples - 1) / stride * stride;
+  for (std::size_t i = 0; i < samples; ++i) sample += bytes.substr(step * i, sample_bytes);
   return sample;
+}
+
+// Reusing the context's working memory saves a tenth of the time.
+ZSTD_CCtx* reset_compressor() {
+  thread_local const std::unique_ptr<ZSTD_CCtx, decltype(&ZSTD_freeCCtx)> context(ZSTD_createCCtx(),
+                                                                                  &ZSTD_freeCCtx);
+  assert(context != nullptr);
+  ZSTD_CCtx_reset(context.get(), ZSTD_reset_session_and_parameters);
+  return context.get();
+}
+
+// Returns one zstd frame with the bytes at offsets 0, 4, 8, ..., then those at 1, 5, 9, and so on.
+std::string compress_grouped(std::string_view bytes) {
+  ZSTD_CCtx* const context = reset_compressor();
+  ZSTD_CCtx_setParameter(context, ZSTD_c_compressionLevel, CompressionLevel::fastest);
+  // Matches among exponents are accidental. Huffman coding alone is smaller and twice as fast.
+  ZSTD_CCtx_setParameter(context, ZSTD_c_hashLog, 6);
+  ZSTD_CCtx_setParameter(context, ZSTD_c_minMatch, 7);
+  ZSTD_CCtx_setPledgedSrcSize(context, bytes.size());
+  const std::size_t max_group_bytes = bytes.size() / stride + 1;
+  const std::size_t bound = stride * ZSTD_compressBound(max_group_bytes);
+  const Buffer frame = allocate_buffer(bound);
+  const Buffer buffer = allocate_buffer(max_group_bytes);
+  char* const group = buffer.get();
+  ZSTD_outBuffer out{frame.get(), bound, 0};
+  for (std::size_t position = 0; position < stride; ++position) {
+    std::size_t size = 0;
+#pragma GCC unroll 8
+    for (std::size_t at = position; at < bytes.size(); at += stride) group[size++] = bytes[at];
+    ZSTD_inBuffer in{group, size, 0};
+    // A flush ends the block, so that each group gets its own Huffman table.
+    const std::size_t unwritten =
+        ZSTD_compressStream2(context, &out, &in, position + 1 < stride ? ZSTD_e_flush : ZSTD_e_end);
+    assert(unwritten == 0);
+  }
+  return {frame.get(), out.pos};
+}
+
+SharedBytes ungroup(std::string_view groups) {
+  const Buffer buffer = allocate_buffer(groups.size());
+  char* const bytes = buffer.get();
+  const char* next = groups.data();
+  for (std::size_t position = 0; position < stride; ++position) {
+#pragma GCC unroll 8
+    for (std::size_t at = position; at < groups.size(); at += stride) bytes[at] = *next++;
+  }
+  return {buffer, groups.size()};
+}
+
+// Large content is judged by samples, so that incompressible data costs almost nothing.
+Encoding choose_encoding(const ByteChain& bytes) {
+  if (bytes.size() <= block_bytes) return Encoding::raw;
+  if (bytes.size() <= 2 * samples * sample_bytes) return Encoding::zstd;
+  const std::string sample = sample_of(bytes);
+  const std::size_t plain = compress(sample).size();
+  if (plain >= sample.size()) return Encoding::raw;
+  const std::size_t grouped = compress_grouped(sample).size();
+  if (grouped + plain / 20 < plain && pays(sample.size(), grouped)) return Encoding::grouped_zstd;
+  return pays(sample.size(), plain) ? Encoding::zstd : Encoding::raw;
 }
 
 }  // namespace
@@ -121,28 +184,29 @@ const Digest& zero_chunk_id() {
   return id;
 }
 
-std::string compress(std::string_view bytes) {
-  // It keeps its working memory: a tenth of the time.
-  thread_local const std::unique_ptr<ZSTD_CCtx, decltype(&ZSTD_freeCCtx)> context(ZSTD_createCCtx(),
-                                                                                  &ZSTD_freeCCtx);
-  assert(context != nullptr);
+std::string compress(std::string_view bytes, int level) {
   const std::size_t bound = ZSTD_compressBound(bytes.size());
   const Buffer frame = allocate_buffer(bound);
   const std::size_t size =
-      ZSTD_compressCCtx(context.get(), frame.get(), bound, bytes.data(), bytes.size(), zstd_level);
+      ZSTD_compressCCtx(reset_compressor(), frame.get(), bound, bytes.data(), bytes.size(), level);
   assert(!ZSTD_isError(size));  // the bound holds
   return {frame.get(), size};
 }
 
-std::optional<std::string> compress_if_it_pays(const ByteChain& bytes) {
-  if (bytes.size() <= block_bytes) return std::nullopt;
-  if (bytes.size() > 2 * samples * sample_bytes &&
-      !pays(samples * sample_bytes, compress(sample_of(bytes)).size())) {
-    return std::nullopt;
-  }
-  std::string frame = compress(bytes.joined());
-  if (!pays(bytes.size(), frame.size())) return std::nullopt;
-  return frame;
+void CompressionLevel::sent(std::uint64_t wire_bytes, std::chrono::nanoseconds waited) {
+  wire_bytes_ += wire_bytes;
+  waited_ += waited;
+  if (wire_bytes_ < 4 * chunk_size_bytes && waited_ < std::chrono::seconds(1)) return;
+  // The link also sends while nobody waits, so bytes per second of waiting overestimate its speed.
+  const auto is_slower_than = [&](double bytes_per_second) {
+    return static_cast<double>(wire_bytes_) <
+           bytes_per_second * std::chrono::duration<double>(waited_).count();
+  };
+  // The limits are the compressed output of one 2 GHz core for a conda environment. The level rises
+  // one step at a time, so that a single stall costs little.
+  level_ = level_ > fastest && is_slower_than(5e6) ? 6 : is_slower_than(12e6) ? 3 : fastest;
+  wire_bytes_ = 0;
+  waited_ = {};
 }
 
 static Result<SharedBytes> decompress_shared(std::string_view frame, std::size_t max_bytes) {
@@ -173,12 +237,16 @@ void Bundle::add(const Chunk& chunk) {
   content_bytes_ += chunk.bytes().size();
 }
 
-ByteChain Bundle::close(bool over_network) {
+ByteChain Bundle::close(bool over_network, int level) {
   if (content_bytes_ > chunk_size_bytes / 2) keep_large_buffers();
   const ByteChain content = std::exchange(*this, Bundle()).bytes_;
-  std::optional<std::string> frame = over_network ? compress_if_it_pays(content) : std::nullopt;
-  ByteChain bytes(std::string(1, frame ? '\1' : '\0'));
-  frame ? bytes.append(SharedBytes(*std::move(frame))) : bytes.append(content);
+  Encoding encoding = over_network ? choose_encoding(content) : Encoding::raw;
+  SharedBytes frame;
+  if (encoding == Encoding::zstd) frame = compress(content.joined(), level);
+  if (encoding == Encoding::grouped_zstd) frame = compress_grouped(content.joined());
+  if (!pays(content.size(), frame.size())) encoding = Encoding::raw;
+  ByteChain bytes(std::string(1, std::to_underlying(encoding)));
+  encoding == Encoding::raw ? bytes.append(content) : bytes.append(frame);
   return bytes;
 }
 
@@ -187,14 +255,15 @@ Result<std::vector<Chunk>> Bundle::open(const ByteChain& bundle) {
   std::string_view bytes = owner;
   const Error damaged{Code::invalid, "the received data is not a valid bundle of chunks"};
   if (bytes.size() > chunk_size_bytes / 4) keep_large_buffers();
-  const bool is_compressed = bytes.starts_with('\1');
-  if (!is_compressed && !bytes.starts_with('\0')) return damaged;
+  if (bytes.empty()) return damaged;
+  const Encoding encoding{bytes.front()};
   bytes.remove_prefix(1);
-  if (is_compressed) {
+  if (encoding != Encoding::raw) {
+    if (encoding != Encoding::zstd && encoding != Encoding::grouped_zstd) return damaged;
     const auto plain =
         decompress_shared(bytes, chunk_size_bytes + most_chunks * bundled_head_bytes);
     if (!plain.ok()) return damaged;
-    owner = plain.value();
+    owner = encoding == Encoding::zstd ? plain.value() : ungroup(plain.value());
     bytes = owner;
   }
   std::vector<Chunk> chunks;
