@@ -142,7 +142,10 @@ ClientSession::ClientSession(const SessionContext& context, std::uint64_t number
       context_(context),
       number_(number),
       caller_(std::move(caller)),
-      closed_(std::move(closed)) {}
+      closed_(std::move(closed)),
+      reads_({context.local.loop, context.read_budget,
+              [this] { return connection_->queued_bytes(); },
+              [this](ReadQueue::Request& read) { start_read(read); }}) {}
 
 ClientSession::~ClientSession() {
   actions_.record_pending();
@@ -262,10 +265,9 @@ void ClientSession::take(std::string_view payload) {
     return answer(question, wire::Again{"the worker is still starting"});
   if (const Status allowed = check_permission(caller_, body); !allowed.ok())
     return refuse(question, allowed.error());
-  if (!ReadBudget::applies_to(body)) return start(question, body);
+  if (!ReadQueue::applies_to(body)) return start(question, body);
   if (reads_.is_full()) return answer(question, wire::Again{});
   reads_.add({question, std::move(body)});
-  start_reads();
 }
 
 void ClientSession::start(const OpenQuestion& question, wire::Question& body) {
@@ -277,17 +279,9 @@ void ClientSession::start(const OpenQuestion& question, wire::Question& body) {
   context_.dispatch(*this, question, body);
 }
 
-void ClientSession::start_reads() {
-  while (std::optional<ReadBudget::Request> read = reads_.take(connection_->queued_bytes())) {
-    // A client may have used the number again meanwhile.
-    if (works_.contains(read->first))
-      reads_.finished(read->first);
-    else
-      start(read->first, read->second);
-  }
-  // The connection reports only that its queue is almost empty, which would leave the link idle.
-  if (reads_.has_waiting() && !next_reads_.pending())
-    next_reads_ = context_.local.loop.after(milliseconds(5), [this] { start_reads(); });
+void ClientSession::start_read(ReadQueue::Request& read) {
+  // A client may have used the number again meanwhile.
+  works_.contains(read.first) ? reads_.finished(read.first) : start(read.first, read.second);
 }
 
 /// One that everybody has let go of without an answer is to be asked again.

@@ -126,7 +126,7 @@ class ClientSession {
   bool is_about_another(const wire::Question& body);
   void end(std::uint32_t question);
   void start(const OpenQuestion& question, wire::Question& body);
-  void start_reads();
+  void start_read(ReadQueue::Request& read);
   void go_on();
   void close_soon();
 
@@ -144,8 +144,7 @@ class ClientSession {
   bool hello_is_due_ = false;  ///< by a deadline
   posix::Timer hello_deadline_;
   posix::Timer close_deadline_;
-  posix::Timer next_reads_;
-  ReadBudget reads_;
+  ReadQueue reads_;
   Ticket ticket_;
   std::vector<std::unique_ptr<Answering>> ended_;  ///< until the end of the turn: may be in use
   std::map<std::uint32_t, std::unique_ptr<Answering>> works_;

@@ -209,10 +209,12 @@ void ClientTrees::fetch(const OpenQuestion& question, const wire::FetchManifest&
 
 void ClientTrees::fetch(const OpenQuestion& question, wire::FetchChunks& asked) {
   context_.pulls.serves(asked.transfer);
+  ReadBudget& budget = *session_.context_.read_budget;
+  const bool is_far = session_.connection_->crosses_network();
   context_.pool.ask(
       ticket_,
-      [&store = context_.chunks, ids = std::move(asked.chunks),
-       is_far = session_.connection_->crosses_network()]() -> Result<ByteChain> {
+      [&store = context_.chunks, ids = std::move(asked.chunks), is_far,
+       level = budget.compression.level()]() -> Result<ByteChain> {
         artifact::Bundle bundle;
         for (const ContentId& name : ids) {
           const auto id = artifact::Digest::from_bytes(name);
@@ -223,10 +225,11 @@ void ClientTrees::fetch(const OpenQuestion& question, wire::FetchChunks& asked) 
             return Error{Code::too_large, "the requested chunks do not fit into one bundle"};
           bundle.add(stored.value());
         }
-        return bundle.close(is_far);
+        return bundle.close(is_far, level);
       },
-      [this, question](Result<ByteChain> read) {
+      [this, question, is_far, &budget](Result<ByteChain> read) {
         if (!read.ok()) return session_.refuse(question, read.error());
+        if (is_far) budget.sent(read.value().size());
         session_.answer(question, wire::ChunksAre{std::move(read).value()});
       },
       Pool::length_of(asked.transfer.all_bytes));

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <functional>
+#include <memory>
 #include <string>
 
 #include "gpl/artifact/chunk_store.h"
@@ -14,6 +15,7 @@
 #include "peer/clients/jobs/call_owners.h"
 #include "peer/clients/jobs/job_deletion.h"
 #include "peer/clients/output/lingering_followers.h"
+#include "peer/clients/read_budget.h"
 #include "peer/clients/status/queue_counters.h"
 #include "peer/cluster/cluster_events.h"
 #include "peer/cluster/links/far_sessions.h"
@@ -341,6 +343,7 @@ struct SessionContext {
   const TreesContext& trees;
   CallOwners& call_owners;
   std::function<void(ClientSession&, const OpenQuestion&, wire::Question&)> dispatch;
+  std::shared_ptr<ReadBudget> read_budget = std::make_shared<ReadBudget>();
 };
 
 }  // namespace gpl::peer

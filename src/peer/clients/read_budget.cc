@@ -3,29 +3,82 @@
 #include <algorithm>
 #include <variant>
 
-#include "gpl/artifact/chunk.h"
-
 namespace gpl::peer {
+namespace {
 
-bool ReadBudget::applies_to(const wire::Question& body) {
+constexpr std::size_t max_peer_read_bytes = std::size_t{64} << 20U;
+constexpr std::size_t max_connection_read_bytes = std::size_t{40} << 20U;
+constexpr Duration read_poll_interval = milliseconds(5);
+
+}  // namespace
+
+ReadQueue::~ReadQueue() {
+  deps_.budget->used_bytes -= counted_bytes_;
+  if (is_in_line_) std::erase(deps_.budget->line, this);
+  wake_next();
+}
+
+bool ReadQueue::applies_to(const wire::Question& body) {
   return std::holds_alternative<wire::FetchChunks>(body) ||
          std::holds_alternative<wire::FetchFile>(body);
 }
 
-std::optional<ReadBudget::Request> ReadBudget::take(std::size_t queued_bytes) {
-  constexpr std::size_t max_bytes = std::size_t{40} << 20U;
-  if (waiting_.empty() || queued_bytes + reading_bytes_ >= max_bytes) return std::nullopt;
-  Request request = std::move(waiting_.front());
-  waiting_.pop_front();
-  const auto* file = std::get_if<wire::FetchFile>(&request.second);
-  const std::size_t bytes = file != nullptr ? std::min(file->size_bytes, wire::piece_limit_bytes)
-                                            : artifact::chunk_size_bytes;
-  if (reading_.emplace(request.first, bytes).second) reading_bytes_ += bytes;
-  return request;
+bool ReadQueue::is_full() const {
+  constexpr std::size_t max_waiting = 4096;
+  return waiting_.size() >= max_waiting;
 }
 
-void ReadBudget::finished(std::uint32_t number) {
+void ReadQueue::add(Request request) {
+  waiting_.push_back(std::move(request));
+  step();
+}
+
+void ReadQueue::finished(std::uint32_t number) {
   if (const auto read = reading_.extract(number)) reading_bytes_ -= read.mapped();
+}
+
+bool ReadQueue::recount() {
+  // A receiver that was suspended must not hold up the others.
+  constexpr Duration stalled_after = seconds(2);
+  ReadBudget& budget = *deps_.budget;
+  const std::size_t held = deps_.queued_bytes() + reading_bytes_;
+  if (std::exchange(held_bytes_, held) != held) progressed_at_ = deps_.loop.now();
+  budget.used_bytes -= counted_bytes_;
+  counted_bytes_ = deps_.loop.now() - progressed_at_ < stalled_after ? held : 0;
+  budget.used_bytes += counted_bytes_;
+  if (counted_bytes_ > reading_bytes_ + wire::piece_limit_bytes) {
+    const Moment before = std::exchange(budget.backlog_seen_at, deps_.loop.now());
+    budget.backlog.count_ms += std::min(deps_.loop.now() - before, read_poll_interval).count_ms;
+  }
+  const bool wants_room = !waiting_.empty() && held < max_connection_read_bytes;
+  if (wants_room && !is_in_line_) budget.line.push_back(this);
+  if (!wants_room && is_in_line_) std::erase(budget.line, this);
+  is_in_line_ = wants_room;
+  return wants_room && budget.line.front() == this && budget.used_bytes < max_peer_read_bytes;
+}
+
+void ReadQueue::step() {
+  while (recount()) {
+    deps_.budget->line.pop_front();
+    is_in_line_ = false;
+    Request request = std::move(waiting_.front());
+    waiting_.pop_front();
+    const auto* file = std::get_if<wire::FetchFile>(&request.second);
+    const std::size_t bytes = file != nullptr ? std::min(file->size_bytes, wire::piece_limit_bytes)
+                                              : artifact::chunk_size_bytes;
+    if (reading_.emplace(request.first, bytes).second) reading_bytes_ += bytes;
+    deps_.start(request);
+  }
+  // The connection reports only that its queue is almost empty, which would leave the link idle.
+  if ((counted_bytes_ > 0 || (!waiting_.empty() && !is_in_line_)) && !next_step_.pending())
+    next_step_ = deps_.loop.after(read_poll_interval, [this] { step(); });
+  wake_next();
+}
+
+void ReadQueue::wake_next() const {
+  if (deps_.budget->line.empty() || deps_.budget->used_bytes >= max_peer_read_bytes) return;
+  ReadQueue* next = deps_.budget->line.front();
+  next->next_step_ = deps_.loop.after({}, [next] { next->step(); });
 }
 
 }  // namespace gpl::peer
