@@ -25,6 +25,7 @@
 namespace gpl::artifact {
 
 class ChunkIndex;
+class References;
 
 /// The open folders of a store. May be used by several threads.
 struct StoreFolders {
@@ -42,8 +43,9 @@ struct StoreFolders {
   posix::Fd intakes;  ///< a folder for each intake
   posix::Fd damaged;  ///< objects that turned out not to be what their names say
   std::shared_ptr<ChunkIndex> index;
+  std::shared_ptr<References> references;
   OutputIndex outputs;
-  std::atomic<bool> has_missed = false;
+  mutable std::atomic<bool> has_missed = false;
   std::atomic<bool> writes_file_objects = false;
 
  private:
@@ -79,7 +81,7 @@ struct StoredChunk {
 struct OpenObject {
   std::string name;
   posix::Fd file;
-  struct stat status {};
+  struct stat status{};
 };
 
 /// Tests by name whether chunks are in the store, with one system call for each object. It does not
@@ -127,6 +129,10 @@ class ChunkStore {
   Result<Chunk> any_chunk(const Digest& id) const;
   OutputIndex& outputs() const { return folders_->outputs; }
   Result<Manifest> tree(const Digest& id) const;
+  /// Checks and decodes a tree that need not be stored. The store supplies the pages that it lacks.
+  Result<Manifest> decode(const EncodedTree& tree) const;
+  /// Like `tree`, but holds one page at a time. An error of the visitor ends it.
+  Status visit_tree(const Digest& id, const EntryVisitor& visit) const;
   /// Creates the file `entry` below the directory `destination` as a hard link into the store,
   /// after verifying its content. Nobody may write to that file. Returns false if the store does
   /// not have most of the file in one piece, or if that is damaged or already linked.
@@ -137,7 +143,7 @@ class ChunkStore {
   /// A chunk, by its name alone.
   bool has(const Digest& id) const;
   ChunkLookup lookup() const { return ChunkLookup(*folders_); }
-  /// A tree's encoding, to hand on.
+  /// EncodedTree::root.
   Result<std::string> encoded_tree(const Digest& id) const;
   /// Whether a tree and all its chunks are there, by their names. To be asked while it is pinned.
   Result<bool> is_whole(const Digest& tree) const;
@@ -167,6 +173,9 @@ class ChunkStore {
   /// What of the trees `unwanted` nobody needs goes whatever the limits.
   Status collect(const StoreLimits& limits, Instant now,
                  const std::vector<Digest>& unwanted = {}) const;
+  /// Removes what only these trees have. It reads their listings and those of new pins, and looks
+  /// at no other object.
+  Status free(const std::vector<Digest>& unwanted) const;
 
  private:
   explicit ChunkStore(std::unique_ptr<StoreFolders> folders) : folders_(std::move(folders)) {}
@@ -176,7 +185,7 @@ class ChunkStore {
 
 /// An object's file is named by its id and by how it lies there: a chunk as it is; a pack of small
 /// ones (chunk_index.h), whose id is that of its list; a large file (file_object.h), whose id is
-/// FilePosition::file; a tree's encoded manifest as a zstd frame.
+/// FilePosition::file; a tree's root as a zstd frame.
 inline std::string raw_chunk_name(const Digest& id) { return id.hex(); }
 inline std::string pack_name(const Digest& id) { return id.hex() + ".p"; }
 inline bool is_pack_name(std::string_view name) { return name.ends_with(".p"); }

@@ -65,8 +65,12 @@ class Intake : public ChunkSink {
   /// Puts the manifest; its chunks are the caller's affair. Returns its id. Errors as of
   /// encode_manifest and put.
   Result<Digest> put_tree(const Manifest& manifest);
-  /// The same for bytes that decode_manifest has accepted.
-  Result<Digest> put_encoded_tree(std::string_view encoded);
+  /// The same for an encoding that visit_entries has accepted. Code::not_found if one of its pages
+  /// is neither in `pages` nor in the store.
+  Result<Digest> put_encoded_tree(std::string_view root, const std::vector<Chunk>& pages = {});
+  /// Checks the tree, and returns the pages that the store lacks, or if it has all, the chunks.
+  /// It may commit. Errors as of visit_entries.
+  Result<std::vector<Digest>> missing_of(std::string_view root);
 
   /// All that was put or found to be there is in the store, and survives a power loss from now on.
   /// On an error nothing is half there, what was put is dropped, and may be put again.
@@ -79,6 +83,7 @@ class Intake : public ChunkSink {
 
   Status put_into_file(const Chunk& chunk, const FilePosition& position);
   Result<std::vector<Digest>> find_absent(const std::vector<Digest>& ids);
+  Result<std::vector<Digest>> find_absent_pages(std::string_view root);
   bool link_output(const OutputFile& file);
   Status commit_if_due();
   Result<unsigned> commit_files();

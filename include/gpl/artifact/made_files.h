@@ -21,6 +21,9 @@ struct StartMark {
   /// Set if the directory is an overlay's upper layer: the sorted paths that were staged in it.
   const std::vector<std::string>* upper = nullptr;
   bool finds_removed = false;  ///< requires `staged`
+  /// With `upper`, it may stand in for the contents of `staged`. Returns the run of staged entries
+  /// that has the first one at or after the path. The runs must outlive the search.
+  std::function<const std::vector<Entry>*(const std::string& path)> page_at = {};
 };
 
 struct MadeFiles {

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -47,8 +48,7 @@ Status check_manifest(const Manifest& manifest);
 /// Code::too_large if these entries are sure to exceed the limits of a manifest. Reads no file.
 Status check_tree_size(const std::vector<Entry>& entries);
 
-/// The one encoding of this tree: trees are equal when their encodings are. Its digest is the
-/// tree's id. Errors as of check_manifest. The format (numbers big-endian):
+/// The flat encoding of this tree. Errors as of check_manifest. The format (numbers big-endian):
 ///
 ///   "gpltree" u8 version = 1, then for each entry
 ///   u8 type (1 file, 2 folder, 3 link)  u16 path size  path
@@ -61,5 +61,33 @@ Result<std::string> encode_manifest(const Manifest& manifest);
 /// Code::invalid or too_large with the offset and what is wrong there; unsupported for a later
 /// version's.
 Result<Manifest> decode_manifest(std::string_view bytes);
+
+/// A tree as it is stored and sent. The root of a small tree is its flat encoding. The entries of a
+/// large one are split into pages, which are ordinary chunks, so similar trees share most of them.
+/// Its root is then "gplpage" u8 version = 1, and the ID and u32 size of each page. A page is a run
+/// of entries as in the flat encoding.
+struct EncodedTree {
+  std::string root;
+  std::vector<Chunk> pages = {};  ///< in order; a store may have the others
+  Digest id() const { return digest_of(root); }
+};
+
+/// Equal trees get equal IDs. Errors as of check_manifest.
+Result<EncodedTree> encode_tree(const Manifest& manifest);
+
+struct PageRef {
+  Digest id;
+  std::uint32_t size_bytes = 0;
+};
+/// Empty for a flat root. Code::invalid or too_large.
+Result<std::vector<PageRef>> pages_of(std::string_view root);
+/// For a page of a tree that `visit_entries` has accepted.
+Result<Manifest> decode_page(std::string_view page);
+
+using EntryVisitor = std::function<Status(TreeEntry&&)>;
+using PageLoader = std::function<Result<Chunk>(const Digest&)>;
+/// Checks a tree that may come from anybody, and passes its entries on in order. It holds one page
+/// at a time. Errors are those of decode_manifest and of the two functions.
+Status visit_entries(std::string_view root, const PageLoader& load, const EntryVisitor& visit);
 
 }  // namespace gpl::artifact

@@ -33,7 +33,7 @@ class UnpackedTrees {
     std::function<Status(const Manifest&, const std::string& made, const std::string& path)> finish;
     /// Of one that a job may have written to after all; else it is made anew.
     std::function<bool(const std::string& path)> is_intact = {};
-    bool links_into_store = false;  ///< only for files that no job writes to
+    bool links_into_store = false;  ///< only for read-only files
   };
   /// The form of a function's arguments. Only gpl's runner opens them. It maps them copy-on-write,
   /// and its shared flock keeps the store from changing a file after the tree is gone.
@@ -77,7 +77,8 @@ class UnpackedTrees {
   /// Removes those that `goes` says, given how many of that form were used later; but none that was
   /// given out at `since` (posix::awake_clock) or later. And what crashes and earlier boots have
   /// left.
-  void sweep(Instant since, const std::function<bool(const Digest& tree, std::size_t newer)>& goes);
+  void sweep(Instant since,
+             const std::function<bool(const Digest& tree, std::size_t newer, Duration idle)>& goes);
 
  private:
   struct Found {

@@ -72,6 +72,14 @@ void ChunkIndex::add(const std::string& object, const FileObject::Rows& rows) {
   insert(object, rows);
 }
 
+void ChunkIndex::remove(const std::string& object, const std::vector<Digest>& ids) {
+  const std::lock_guard lock(mutex_);
+  fresh_stamps_s_.erase(object);
+  for (const Digest& id : ids)
+    if (const auto at = places_.find(id); at != places_.end() && *at->second.object == object)
+      places_.erase(at);
+}
+
 void ChunkIndex::forget() {
   const std::lock_guard lock(mutex_);
   places_.clear();

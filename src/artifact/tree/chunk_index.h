@@ -39,6 +39,8 @@ class ChunkIndex {
   /// The object has these chunks, one after the other.
   void add(const std::string& object, const std::vector<ChunkRow>& rows);
   void add(const std::string& object, const FileObject::Rows& rows);
+  /// The object no longer has these chunks.
+  void remove(const std::string& object, const std::vector<Digest>& ids);
   /// Objects have gone: all is read anew.
   void forget();
 

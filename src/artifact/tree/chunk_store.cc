@@ -6,15 +6,16 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
-#include <limits>
 #include <utility>
 
 #include "artifact/tree/chunk_index.h"
+#include "artifact/tree/collection.h"
 #include "artifact/tree/file_linker.h"
 #include "artifact/tree/file_object.h"
 #include "artifact/tree/positional_io.h"
+#include "artifact/tree/references.h"
+#include "artifact/tree/stored_objects.h"
 #include "gpl/artifact/chunk.h"
 #include "gpl/artifact/hard_links.h"
 #include "gpl/core/text.h"
@@ -71,9 +72,10 @@ Status make_store_folders(StoreFolders& folders) {
 }
 
 // Who asks for an object can do nothing else about a damaged one than about one that is not there.
-Error as_missing(Error error) {
-  if (error.code == Code::invalid) error.code = Code::not_found;
-  return error;
+Error as_missing(const StoreFolders& folders, Error error) {
+  if (error.code != Code::invalid) return error;
+  folders.has_missed = true;
+  return {Code::not_found, std::move(error.message)};
 }
 
 // An object's modification time is that of its last use, give or take this: a write an hour.
@@ -161,16 +163,6 @@ Result<Chunk> read_raw_chunk(const OpenObject& object, const Digest& id,
   return Chunk::verified(id, std::move(bytes).value());
 }
 
-/// Whether a load failed because the object is not there, or no longer.
-bool is_absence(const Error& error) {
-  return error.code == Code::not_found || error.code == Code::invalid;
-}
-
-/// What a file takes on disk.
-std::uint64_t bytes_on_disk(const struct stat& status) {
-  return static_cast<std::uint64_t>(status.st_blocks) * 512;
-}
-
 /// A damaged chunk is dropped by itself, because the rest of the file may be very large.
 /// Code::busy if the chunk has been moved since `place` was looked up.
 Result<StoredChunk> load_from_file_object(const StoreFolders& folders, const Digest& id,
@@ -209,7 +201,8 @@ Result<StoredChunk> load_from_file_object(const StoreFolders& folders, const Dig
 
 // Read and check an object, and note its use for collection. Code::not_found: it is not there.
 // Code::invalid: it is damaged, and has been moved aside. Code::io.
-Result<StoredChunk> load_chunk(const StoreFolders& folders, const Digest& id, OpenObject& object) {
+Result<StoredChunk> load_chunk(const StoreFolders& folders, const Digest& id, OpenObject& object,
+                               const StoreLock* lock = nullptr) {
   const std::optional<ChunkIndex::Place> place = folders.index->find(id);
   if (place && is_file_object_name(*place->object))
     return load_from_file_object(folders, id, *place);
@@ -222,22 +215,8 @@ Result<StoredChunk> load_chunk(const StoreFolders& folders, const Digest& id, Op
   Result<Chunk> chunk = is_packed ? read_placed_chunk(object.file.get(), id, *place)
                                   : read_raw_chunk(object, id, place);
   if (!chunk.ok())
-    return object_failure(folders, std::exchange(object, {}), std::move(chunk).error(), nullptr);
+    return object_failure(folders, std::exchange(object, {}), std::move(chunk).error(), lock);
   return StoredChunk{std::move(chunk).value(), is_packed ? posix::Fd() : std::move(object.file)};
-}
-
-/// A tree's encoding. `lock`: the caller's exclusive one, or null.
-Result<std::string> load_tree(const StoreFolders& folders, const Digest& id,
-                              const StoreLock* lock) {
-  Result<OpenObject> object = open_object(folders, tree_name(id));
-  if (!object.ok()) return std::move(object).error();
-  const Result<SharedBytes> frame = read_file(object.value(), max_manifest_bytes);
-  Result<std::string> bytes =
-      frame.ok() ? decompress(frame.value(), max_manifest_bytes) : frame.error();
-  if (bytes.ok() && digest_of(bytes.value()) != id)
-    bytes = Error{Code::invalid, "its content does not match its hash"};
-  if (!bytes.ok()) return object_failure(folders, object.value(), std::move(bytes).error(), lock);
-  return bytes;
 }
 
 constexpr std::size_t id_digits = 2 * Digest::size_bytes;
@@ -264,9 +243,12 @@ std::optional<Pin> pin_of(const std::string& name) {
   return Pin{*id, name.substr(id_digits + 1)};
 }
 
-/// Ordered by id, then owner.
-Result<std::vector<Pin>> list_pins(int folder) {
-  Result<std::vector<std::string>> names = posix::names_in(folder);
+}  // namespace
+
+Result<std::vector<Pin>> list_pins(const StoreFolders& folders) {
+  // A descriptor of its own, because other threads may be listing the pins too.
+  const posix::Fd folder(::openat(folders.pins.get(), ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  Result<std::vector<std::string>> names = posix::names_in(folder.get());
   if (!names.ok()) return std::move(names).error();
   std::vector<Pin> pins;
   for (const std::string& name : names.value()) {
@@ -275,203 +257,26 @@ Result<std::vector<Pin>> list_pins(int folder) {
   return pins;
 }
 
-constexpr Duration damaged_kept = seconds(std::int64_t{7} * 86'400);
-
-/// One file of the store.
-struct Found {
-  std::string name;
-  std::int64_t used_ns = 0;
-  std::uint64_t bytes = 0;
-};
-
-std::uint64_t file_object_bytes(int folder, const std::string& name) {
-  struct stat status;
-  const bool exists = ::fstatat(folder, FileObject::data_path(name).c_str(), &status, 0) == 0;
-  return exists ? bytes_on_disk(status) : 0;
+Result<std::string> load_root(const StoreFolders& folders, const Digest& id,
+                              const StoreLock* lock) {
+  Result<OpenObject> object = open_object(folders, tree_name(id));
+  if (!object.ok()) return std::move(object).error();
+  const Result<SharedBytes> frame = read_file(object.value(), max_manifest_bytes);
+  Result<std::string> bytes =
+      frame.ok() ? decompress(frame.value(), max_manifest_bytes) : frame.error();
+  if (bytes.ok() && digest_of(bytes.value()) != id)
+    bytes = Error{Code::invalid, "its content does not match its hash"};
+  if (bytes.ok()) return bytes;
+  return as_missing(folders,
+                    object_failure(folders, object.value(), std::move(bytes).error(), lock));
 }
 
-Result<std::vector<Found>> files_in(int folder) {
-  Result<std::vector<std::string>> names = posix::names_in(folder);
-  if (!names.ok()) return std::move(names).error();
-  std::vector<Found> files;
-  for (std::string& name : names.value()) {
-    struct stat status;
-    if (::fstatat(folder, name.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0) continue;
-    const std::uint64_t bytes =
-        is_file_object_name(name) ? file_object_bytes(folder, name) : bytes_on_disk(status);
-    files.push_back({std::move(name), posix::mtime_ns(status), bytes});
-  }
-  return files;
+Result<Chunk> load_page(const StoreFolders& folders, const Digest& id, OpenObject& pack,
+                        const StoreLock* lock) {
+  Result<StoredChunk> page = load_chunk(folders, id, pack, lock);
+  if (!page.ok()) return as_missing(folders, std::move(page).error());
+  return std::move(page).value().chunk;
 }
-
-class Collection {
- public:
-  Collection(const StoreFolders& folders, const StoreLock& lock, Instant now)
-      : folders_(folders), lock_(lock), now_(now) {}
-
-  Status add_pinned() {
-    Result<std::vector<Pin>> pins = list_pins(folders_.pins.get());
-    if (!pins.ok()) return std::move(pins).error();
-    const Digest* last = nullptr;
-    for (const Pin& pin : pins.value()) {
-      if (last != nullptr && *last == pin.id) continue;
-      last = &pin.id;
-      if (Status added = add_content(pin.id, needed_); !added.ok()) return added;
-    }
-    return success();
-  }
-
-  Status add_unwanted(const Digest& tree) {
-    drops_orphans_ = drops_orphans_ || !has_object(folders_, tree_name(tree), false);
-    return add_content(tree, unwanted_);
-  }
-
-  /// What living intakes need; those of dead processes are removed.
-  Status settle_intakes() {
-    Result<std::vector<std::string>> names = posix::names_in(folders_.intakes.get());
-    if (!names.ok()) return std::move(names).error();
-    for (const std::string& name : names.value()) {
-      if (Status settled = settle_intake(name); !settled.ok()) return settled;
-    }
-    return success();
-  }
-
-  Status remove(const StoreLimits& limits) {
-    std::sort(needed_.begin(), needed_.end());
-    std::sort(unwanted_.begin(), unwanted_.end());
-    Result<std::vector<Found>> files = files_in(folders_.objects.get());
-    if (!files.ok()) return std::move(files).error();
-    std::sort(files.value().begin(), files.value().end(),
-              [](const Found& one, const Found& other) { return one.used_ns < other.used_ns; });
-    std::uint64_t kept_bytes = 0;
-    for (const Found& file : files.value()) kept_bytes += file.bytes;
-    for (const Found& file : files.value()) {
-      const bool is_over = is_older(file, limits.max_age) || kept_bytes > limits.max_bytes;
-      if (is_file_object_name(file.name)) {
-        if (Status trimmed = trim_file_object(file.name, is_over); !trimmed.ok()) return trimmed;
-        kept_bytes = kept_bytes + file_object_bytes(folders_.objects.get(), file.name) - file.bytes;
-        continue;
-      }
-      if (!is_over && unwanted_.empty()) continue;
-      const std::optional<std::vector<Digest>> ids = ids_in(file.name);
-      if (!ids || has_any(needed_, *ids) || (!is_over && !has_any(unwanted_, *ids))) continue;
-      if (::unlinkat(folders_.objects.get(), file.name.c_str(), 0) != 0 && errno != ENOENT)
-        return store_error(folders_, "cannot remove unused data", errno);
-      kept_bytes -= file.bytes;
-    }
-    return success();
-  }
-
-  Status remove_old_damaged() {
-    Result<std::vector<Found>> files = files_in(folders_.damaged.get());
-    if (!files.ok()) return std::move(files).error();
-    for (const Found& file : files.value()) {
-      if (is_older(file, damaged_kept)) ::unlinkat(folders_.damaged.get(), file.name.c_str(), 0);
-    }
-    return success();
-  }
-
- private:
-  /// Also runs within the limits, to free what a killed writer left uncommitted.
-  Status trim_file_object(const std::string& name, bool is_over) {
-    Result<FileObject> object = FileObject::open(folders_, name);
-    if (!object.ok())
-      return is_absence(object.error()) ? FileObject::remove(folders_, name) : success();
-    return object.value().trim([&](const Digest& id) {
-      return std::binary_search(needed_.begin(), needed_.end(), id) ||
-             (!is_over && !std::binary_search(unwanted_.begin(), unwanted_.end(), id) &&
-              !(drops_orphans_ && is_orphan(id)));
-    });
-  }
-
-  /// Whether no manifest in the store names the chunk. False if they cannot all be read.
-  bool is_orphan(const Digest& chunk) {
-    if (!listed_) listed_ = read_listed_chunks();
-    return listed_->ok() && !std::ranges::binary_search(listed_->value(), chunk);
-  }
-
-  Result<std::vector<Digest>> read_listed_chunks() {
-    const Result<std::vector<Found>> files = files_in(folders_.objects.get());
-    if (!files.ok()) return files.error();
-    std::vector<Digest> chunks;
-    for (const Found& file : files.value()) {
-      const std::optional<Digest> id = object_id(file.name);
-      if (!id || file.name != tree_name(*id) || std::ranges::binary_search(needed_, *id)) continue;
-      if (Status added = add_content(*id, chunks); !added.ok()) return std::move(added).error();
-      // Reading it was not a use.
-      const timespec used{file.used_ns / 1'000'000'000, file.used_ns % 1'000'000'000};
-      const std::array<timespec, 2> times{used, used};
-      (void)::utimensat(folders_.objects.get(), file.name.c_str(), times.data(), 0);
-    }
-    std::sort(chunks.begin(), chunks.end());
-    return chunks;
-  }
-
-  Status add_content(const Digest& id, std::vector<Digest>& to) {
-    to.push_back(id);
-    Result<std::string> bytes = load_tree(folders_, id, &lock_);
-    // A damaged manifest cannot tell its chunks: the tree is lost here, for others to bring back.
-    if (!bytes.ok() && is_absence(bytes.error())) return success();
-    if (!bytes.ok()) return std::move(bytes).error();
-    Result<Manifest> manifest = decode_manifest(bytes.value());
-    if (!manifest.ok()) return std::move(manifest).error();
-    for (const TreeEntry& entry : manifest.value().entries)
-      to.insert(to.end(), entry.chunks.begin(), entry.chunks.end());
-    return success();
-  }
-
-  Status settle_intake(const std::string& name) {
-    const std::string keep = name + "/keep";
-    // NFS grants an exclusive lock only on a descriptor that is open for writing.
-    const posix::Fd fd(
-        ::openat(folders_.intakes.get(), keep.c_str(), O_RDWR | O_NOFOLLOW | O_CLOEXEC));
-    if (!fd.valid() && errno != ENOENT)
-      return store_error(folders_, "cannot remove unused data", errno);
-    if (!fd.valid() || ::flock(fd.get(), LOCK_EX | LOCK_NB) == 0)
-      return posix::remove_tree_at(folders_.intakes.get(), name);
-    constexpr std::size_t no_limit = std::numeric_limits<std::size_t>::max();
-    Result<std::string> bytes = posix::read_file_at(folders_.intakes.get(), keep, no_limit);
-    if (!bytes.ok() && bytes.error().code == Code::not_found) return success();  // it just ended
-    if (!bytes.ok()) return std::move(bytes).error();
-    const std::string_view ids = bytes.value();
-    for (std::size_t at = 0; at + Digest::size_bytes <= ids.size(); at += Digest::size_bytes)
-      needed_.push_back(*Digest::from_bytes(ids.substr(at, Digest::size_bytes)));
-    return success();
-  }
-
-  /// Nothing of what is none of ours, or cannot be read now: it is left alone.
-  std::optional<std::vector<Digest>> ids_in(const std::string& name) const {
-    const std::optional<Digest> id = object_id(name);
-    if (!id) return std::nullopt;
-    if (!is_pack_name(name)) return std::vector{*id};
-    const Result<std::vector<ChunkRow>> rows = read_pack_list(folders_.objects.get(), name);
-    if (!rows.ok()) return std::nullopt;
-    std::vector<Digest> ids;
-    for (const ChunkRow& row : rows.value()) ids.push_back(row.id);
-    return ids;
-  }
-
-  static bool has_any(const std::vector<Digest>& sorted, const std::vector<Digest>& ids) {
-    return std::any_of(ids.begin(), ids.end(), [&](const Digest& id) {
-      return std::binary_search(sorted.begin(), sorted.end(), id);
-    });
-  }
-
-  bool is_older(const Found& file, Duration age) const {
-    return now_.since_epoch_ms - file.used_ns / 1'000'000 > age.count_ms;
-  }
-
-  const StoreFolders& folders_;
-  const StoreLock& lock_;
-  Instant now_;
-  std::vector<Digest> needed_;
-  std::vector<Digest> unwanted_;
-  /// The manifest of an unwanted tree is absent, so any chunk without a manifest may be one of its.
-  bool drops_orphans_ = false;
-  std::optional<Result<std::vector<Digest>>> listed_;  ///< the chunks of unpinned trees, sorted
-};
-
-}  // namespace
 
 Result<std::unique_ptr<StoreFolders>> StoreFolders::open(const std::string& path) {
   if (Status made = posix::make_folders(path, 0700); !made.ok()) return std::move(made).error();
@@ -490,6 +295,7 @@ Result<std::unique_ptr<StoreFolders>> StoreFolders::open(const std::string& path
   Status opened = is_new ? make_store_folders(*folders) : open_all(*folders);
   if (!opened.ok()) return std::move(opened).error();
   folders->index = std::make_shared<ChunkIndex>(*folders);
+  folders->references = std::make_shared<References>(*folders);
   return Result<std::unique_ptr<StoreFolders>>(std::move(folders));
 }
 
@@ -546,7 +352,7 @@ Result<StoredChunk> ChunkStore::chunk(const Digest& id, OpenObject& pack) const 
   if (!chunk.ok() && (chunk.error().code == Code::busy || chunk.error().code == Code::not_found))
     chunk = load_chunk(*folders_, id, pack);
   if (!chunk.ok()) folders_->has_missed = true;
-  return chunk.ok() ? std::move(chunk) : as_missing(std::move(chunk).error());
+  return chunk.ok() ? std::move(chunk) : as_missing(*folders_, std::move(chunk).error());
 }
 
 Result<Chunk> ChunkStore::any_chunk(const Digest& id) const {
@@ -566,26 +372,48 @@ bool ChunkStore::link_file(const TreeEntry& entry, int destination,
 }
 
 Result<std::string> ChunkStore::encoded_tree(const Digest& id) const {
-  Result<std::string> bytes = load_tree(*folders_, id, nullptr);
-  if (!bytes.ok() && bytes.error().code == Code::invalid) folders_->has_missed = true;
-  return bytes.ok() ? std::move(bytes) : as_missing(std::move(bytes).error());
+  return load_root(*folders_, id);
 }
 
 Result<Manifest> ChunkStore::tree(const Digest& id) const {
-  Result<std::string> bytes = encoded_tree(id);
-  if (!bytes.ok()) return std::move(bytes).error();
-  return decode_manifest(bytes.value());
+  Result<std::string> root = encoded_tree(id);
+  if (!root.ok()) return std::move(root).error();
+  return decode({std::move(root).value()});
+}
+
+Result<Manifest> ChunkStore::decode(const EncodedTree& tree) const {
+  OpenObject pack;
+  auto given = tree.pages.begin();
+  const auto load = [&](const Digest& id) -> Result<Chunk> {
+    if (given != tree.pages.end() && given->id() == id) return *given++;
+    return load_page(*folders_, id, pack);
+  };
+  Manifest manifest;
+  const Status read = visit_entries(tree.root, load, [&](TreeEntry&& entry) {
+    manifest.entries.push_back(std::move(entry));
+    return success();
+  });
+  if (!read.ok()) return read.error();
+  return manifest;
+}
+
+Status ChunkStore::visit_tree(const Digest& id, const EntryVisitor& visit) const {
+  const Result<std::string> root = encoded_tree(id);
+  if (!root.ok()) return root.error();
+  OpenObject pack;
+  return visit_entries(
+      root.value(), [&](const Digest& page) { return load_page(*folders_, page, pack); }, visit);
 }
 
 Result<bool> ChunkStore::is_whole(const Digest& id) const {
-  Result<Manifest> manifest = tree(id);
-  if (!manifest.ok() && manifest.error().code == Code::not_found) return false;
-  if (!manifest.ok()) return std::move(manifest).error();
   ChunkLookup chunks(*folders_, false);
-  for (const TreeEntry& entry : manifest.value().entries)
-    for (const Digest& each : entry.chunks)
-      if (!chunks.has(each)) return false;
-  return true;
+  const Status read = visit_tree(id, [&](TreeEntry&& entry) -> Status {
+    if (std::ranges::all_of(entry.chunks, [&](const Digest& each) { return chunks.has(each); }))
+      return success();
+    return Error{Code::not_found, ""};
+  });
+  if (!read.ok() && read.error().code != Code::not_found) return read.error();
+  return read.ok();
 }
 
 bool ChunkStore::has(const Digest& id) const { return lookup().has(id); }
@@ -611,21 +439,15 @@ Status ChunkStore::unpin(const Pin& pin) const {
   return posix::io_error("cannot unpin " + pin.id.hex());
 }
 
-Result<std::vector<Pin>> ChunkStore::pins() const { return list_pins(folders_->pins.get()); }
+Result<std::vector<Pin>> ChunkStore::pins() const { return list_pins(*folders_); }
 
 Status ChunkStore::collect(const StoreLimits& limits, Instant now,
                            const std::vector<Digest>& unwanted) const {
-  const Result<StoreLock> lock = StoreLock::exclusive(*folders_);
-  if (!lock.ok()) return lock.error();
-  Collection collection(*folders_, lock.value(), now);
-  if (Status added = collection.add_pinned(); !added.ok()) return added;
-  for (const Digest& tree : unwanted)
-    if (Status added = collection.add_unwanted(tree); !added.ok()) return added;
-  if (Status settled = collection.settle_intakes(); !settled.ok()) return settled;
-  if (Status removed = collection.remove_old_damaged(); !removed.ok()) return removed;
-  Status removed = collection.remove(limits);
-  folders_->index->forget();
-  return removed;
+  return collect_objects(*folders_, limits, now, unwanted);
+}
+
+Status ChunkStore::free(const std::vector<Digest>& unwanted) const {
+  return collect_objects(*folders_, std::nullopt, {}, unwanted);
 }
 
 std::optional<Digest> object_id(std::string_view name) {

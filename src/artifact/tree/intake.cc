@@ -11,6 +11,7 @@
 
 #include "artifact/tree/chunk_index.h"
 #include "artifact/tree/file_object.h"
+#include "artifact/tree/stored_objects.h"
 #include "gpl/artifact/chunk_store.h"
 #include "gpl/artifact/file_hashes.h"
 #include "gpl/posix/error.h"
@@ -52,29 +53,46 @@ std::string joined_ids(const Ids& ids) {
   return bytes;
 }
 
+/// Asks a sink in batches, because a collection of the store has to wait for each response.
+class MissingChunks {
+ public:
+  explicit MissingChunks(ChunkSink& sink) : sink_(sink) {}
+
+  Status add(const TreeEntry& entry) {
+    constexpr std::size_t batch_ids = 16'384;
+    for (const Digest& id : entry.chunks) {
+      batch_.push_back(id);
+      if (batch_.size() < batch_ids) continue;
+      if (Status asked = ask(); !asked.ok()) return asked;
+    }
+    return success();
+  }
+
+  Result<std::vector<Digest>> finish() {
+    if (Status asked = ask(); !asked.ok()) return std::move(asked).error();
+    return std::move(absent_);
+  }
+
+ private:
+  Status ask() {
+    const Result<std::vector<Digest>> found = sink_.missing(std::exchange(batch_, {}));
+    if (!found.ok()) return found.error();
+    absent_.append_range(found.value());
+    return success();
+  }
+
+  ChunkSink& sink_;
+  std::vector<Digest> batch_;
+  std::vector<Digest> absent_;
+};
+
 }  // namespace
 
 Result<std::vector<Digest>> missing(const Manifest& manifest, ChunkSink& sink) {
-  // So many in one question: a collection of the store has to wait for the answer.
-  constexpr std::size_t at_once = 16'384;
-  std::vector<Digest> absent;
-  std::vector<Digest> asked;
-  const auto ask = [&]() -> Status {
-    Result<std::vector<Digest>> found = sink.missing(asked);
-    if (!found.ok()) return std::move(found).error();
-    absent.insert(absent.end(), found.value().begin(), found.value().end());
-    asked.clear();
-    return success();
-  };
-  for (const TreeEntry& entry : manifest.entries) {
-    for (const Digest& id : entry.chunks) {
-      asked.push_back(id);
-      if (asked.size() < at_once) continue;
-      if (Status answered = ask(); !answered.ok()) return std::move(answered).error();
-    }
-  }
-  if (Status answered = ask(); !answered.ok()) return std::move(answered).error();
-  return absent;
+  MissingChunks chunks(sink);
+  for (const TreeEntry& entry : manifest.entries)
+    if (Status added = chunks.add(entry); !added.ok()) return std::move(added).error();
+  return chunks.finish();
 }
 
 Digest file_id(const TreeEntry& entry) { return digest_of(joined_ids(entry.chunks)); }
@@ -240,13 +258,46 @@ Status Intake::commit_if_due() {
 }
 
 Result<Digest> Intake::put_tree(const Manifest& manifest) {
-  Result<std::string> encoded = encode_manifest(manifest);
-  if (!encoded.ok()) return std::move(encoded).error();
-  return put_encoded_tree(encoded.value());
+  const Result<EncodedTree> tree = encode_tree(manifest);
+  if (!tree.ok()) return tree.error();
+  return put_encoded_tree(tree.value().root, tree.value().pages);
 }
 
-Result<Digest> Intake::put_encoded_tree(std::string_view encoded) {
-  const Digest id = digest_of(encoded);
+Result<std::vector<Digest>> Intake::find_absent_pages(std::string_view root) {
+  const Result<std::vector<PageRef>> pages = pages_of(root);
+  if (!pages.ok()) return pages.error();
+  std::vector<Digest> ids;
+  for (const PageRef& page : pages.value()) ids.push_back(page.id);
+  return ids.empty() ? ids : find_absent(ids);
+}
+
+Result<std::vector<Digest>> Intake::missing_of(std::string_view root) {
+  Result<std::vector<Digest>> pages = find_absent_pages(root);
+  if (!pages.ok() || !pages.value().empty()) return pages;
+  OpenObject pack;
+  const auto load = [&](const Digest& id) -> Result<Chunk> {
+    if (staged_chunks_.contains(id))
+      if (const Result<Committed> committed = commit(); !committed.ok()) return committed.error();
+    return load_page(*folders_, id, pack);
+  };
+  MissingChunks chunks(*this);
+  const Status read =
+      visit_entries(root, load, [&](TreeEntry&& entry) { return chunks.add(entry); });
+  if (read.ok()) return chunks.finish();
+  // A page that turned out to be damaged is absent now.
+  pages = find_absent_pages(root);
+  return pages.ok() && !pages.value().empty() ? std::move(pages) : read.error();
+}
+
+Result<Digest> Intake::put_encoded_tree(std::string_view root, const std::vector<Chunk>& pages) {
+  const Result<std::vector<Digest>> absent = find_absent_pages(root);
+  if (!absent.ok()) return absent.error();
+  std::set<Digest> wanted(absent.value().begin(), absent.value().end());
+  for (const Chunk& page : pages)
+    if (Status stored = wanted.erase(page.id()) > 0 ? put(page) : success(); !stored.ok())
+      return std::move(stored).error();
+  if (!wanted.empty()) return Error{Code::not_found, "a part of the list of files is missing"};
+  const Digest id = digest_of(root);
   std::string name = tree_name(id);
   if (staged_.count(name) != 0) return id;
   {
@@ -255,7 +306,7 @@ Result<Digest> Intake::put_encoded_tree(std::string_view encoded) {
     if (Status kept = keep(id.bytes()); !kept.ok()) return std::move(kept).error();
     if (has_tree(*folders_, id)) return id;
   }
-  Status put = stage(std::move(name), compress(encoded), {});
+  Status put = stage(std::move(name), compress(root), {});
   if (!put.ok()) return std::move(put).error();
   return id;
 }

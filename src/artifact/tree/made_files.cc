@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <cstdio>
 #include <set>
+#include <unordered_set>
 #include <utility>
 
 #include "gpl/artifact/folder.h"
@@ -39,9 +40,7 @@ Result<Folder> read_opening_up(int at, const std::string& name) {
 class Search {
  public:
   Search(const StartMark& mark, const std::string& directory)
-      : mark_(mark),
-        directory_(directory),
-        is_present_(mark.staged != nullptr ? mark.staged->size() : 0) {}
+      : mark_(mark), directory_(directory) {}
 
   Status search(const std::string& root) {
     const std::vector<std::string_view> names = split(directory_, '/');
@@ -113,7 +112,7 @@ class Search {
       if (at == std::string::npos) return false;
       const std::string sign = entry.path.substr(0, at) + GitCopy::sign;
       return mark_.staged != nullptr
-                 ? std::ranges::binary_search(*mark_.staged, sign, {}, &Entry::path)
+                 ? find_staged(sign) != nullptr
                  : ::access((root + "/" + placed_path(directory_, sign).value_or(sign)).c_str(),
                             F_OK) == 0;
     };
@@ -140,31 +139,61 @@ class Search {
     bool may_have_moved = false;
   };
 
+  /// Returns the first staged entry at or after the path, or null. Requires `staged`.
+  const Entry* staged_from(const std::string& path) const {
+    const std::vector<Entry>& run = mark_.page_at ? *mark_.page_at(path) : *mark_.staged;
+    const auto at = std::ranges::lower_bound(run, path, {}, &Entry::path);
+    return at != run.end() ? &*at : nullptr;
+  }
+
+  const Entry* find_staged(const std::string& path) const {
+    const Entry* entry = staged_from(path);
+    return entry != nullptr && entry->path == path ? entry : nullptr;
+  }
+
+  bool has_staged_below(const std::string& path) const {
+    const Entry* entry = staged_from(path + "/");
+    return entry != nullptr && entry->path.starts_with(path + "/");
+  }
+
   const Entry* note_present(const std::string& path) {
-    if (mark_.staged == nullptr) return nullptr;
-    const auto at = std::ranges::lower_bound(*mark_.staged, path, {}, &Entry::path);
-    if (at == mark_.staged->end() || at->path != path) return nullptr;
-    is_present_[static_cast<std::size_t>(at - mark_.staged->begin())] = true;
-    return &*at;
+    const Entry* entry = mark_.staged != nullptr ? find_staged(path) : nullptr;
+    if (entry != nullptr && mark_.finds_removed) present_.insert(entry);
+    return entry;
+  }
+
+  /// The staged entries that the search would have met if they still existed, ordered by path.
+  std::vector<const Entry*> list_expected() const {
+    std::vector<const Entry*> expected;
+    if (mark_.upper == nullptr) {
+      for (const Entry& entry : *mark_.staged) expected.push_back(&entry);
+      return expected;
+    }
+    for (const std::string& path : *mark_.upper) expected.push_back(find_staged(path));
+    for (const std::string& path : hidden_) {
+      expected.push_back(find_staged(path));
+      const std::string prefix = path + "/";
+      for (const Entry* below = staged_from(prefix);
+           below != nullptr && below->path.starts_with(prefix);
+           below = staged_from(below->path + '\0'))
+        expected.push_back(below);
+    }
+    std::erase(expected, nullptr);
+    std::ranges::sort(expected, {}, &Entry::path);
+    return expected;
   }
 
   std::vector<std::string> find_removed() const {
-    if (!mark_.finds_removed || (mark_.upper != nullptr && mark_.upper->empty() && hidden_.empty()))
-      return {};
+    if (!mark_.finds_removed || mark_.staged == nullptr) return {};
     const auto is_within = [](const auto& roots, std::string_view path) {
       while (!path.empty() && !roots.contains(path)) path = ancestor_of(path, 1);
       return !path.empty();
     };
     std::set<std::string, std::less<>> removed;
-    for (std::size_t i = 0; i < is_present_.size(); ++i) {
-      const std::string& path = (*mark_.staged)[i].path;
-      if (is_present_[i] || is_scaffolding(path) || is_within(unsearched_, path) ||
-          is_within(removed, path))
-        continue;
-      if (mark_.upper == nullptr || is_within(hidden_, path) ||
-          std::ranges::binary_search(*mark_.upper, path))
-        removed.insert(path);
-    }
+    for (const Entry* entry : list_expected())
+      if (!present_.contains(entry) && !is_scaffolding(entry->path) &&
+          !is_within(unsearched_, entry->path) && !is_within(removed, entry->path))
+        removed.insert(entry->path);
     std::erase_if(removed,
                   [](const std::string& path) { return ("/" + path).find("/.git/") != path.npos; });
     return {removed.begin(), removed.end()};
@@ -227,27 +256,17 @@ class Search {
   /// A job can stage paths that are too long for output files.
   bool is_staged_directory(const std::string& path, const struct stat& status) const {
     if (posix::ctime_ns(status) < mark_.changed_ns) return true;
-    if (mark_.staged == nullptr) return false;
-    const auto& all = *mark_.staged;
-    const auto below = std::ranges::lower_bound(all, path + "/", {}, &Entry::path);
-    return std::ranges::binary_search(all, path, {}, &Entry::path) ||
-           (below != all.end() && below->path.starts_with(path + "/"));
+    return mark_.staged != nullptr && (find_staged(path) != nullptr || has_staged_below(path));
   }
 
   /// Those that have files are told by them, and need not be listed.
   void look_for_folder(const std::string& path, const struct stat& status) {
-    const auto is_before = [](const Entry& staged, const std::string& other) {
-      return staged.path < other;
-    };
-    const auto& all = *mark_.staged;
-    const auto own = std::lower_bound(all.begin(), all.end(), path, is_before);
-    if (own != all.end() && own->path == path) {
+    if (const Entry* own = find_staged(path)) {
       ++as_staged_;
       if (own->mode != entry_of(path, status).mode) has_more_ = true;
-      return;
+    } else if (!has_staged_below(path)) {
+      folders_.push_back(path);
     }
-    const auto below = std::lower_bound(all.begin(), all.end(), path + "/", is_before);
-    if (below == all.end() || !below->path.starts_with(path + "/")) folders_.push_back(path);
   }
 
   bool is_as_staged(const Entry& entry, const Entry* staged, std::int64_t changed_ns) const {
@@ -273,7 +292,7 @@ class Search {
 
   const StartMark& mark_;
   const std::string& directory_;
-  std::vector<bool> is_present_;               ///< for each staged entry
+  std::unordered_set<const Entry*> present_;   ///< of the staged entries
   std::set<std::string, std::less<>> hidden_;  ///< whiteouts and opaque directories
   std::set<std::string, std::less<>> unsearched_;
   Parents parents_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <utility>
 
 #include "gpl/artifact/chunk.h"
 #include "gpl/core/bytes.h"
@@ -13,6 +14,8 @@ namespace {
 constexpr std::string_view manifest_magic = "gpltree";
 constexpr unsigned char version = 1;
 constexpr std::size_t manifest_header_bytes = manifest_magic.size() + 1;
+constexpr std::string_view paged_header = "gplpage\1";
+constexpr std::size_t page_ref_bytes = Digest::size_bytes + sizeof(std::uint32_t);
 
 const char* wrong_with_name(std::string_view name) {
   if (name.empty()) return "a path has an empty component";
@@ -61,37 +64,29 @@ std::string_view parent_of(std::string_view path) {
 /// Looks at a tree's entries one after the other.
 class TreeCheck {
  public:
-  explicit TreeCheck(const std::vector<TreeEntry>& entries) : entries_(entries) {}
-
-  /// What is wrong with the entry at `index`, those before being fine; else null.
-  const char* wrong_with(std::size_t index) {
-    const TreeEntry& entry = entries_[index];
+  /// What is wrong with the next entry, those before being fine; else null.
+  const char* wrong_with(const TreeEntry& entry) {
     if (const char* wrong = wrong_with_path(entry.path)) return wrong;
-    if (index > 0 && entries_[index - 1].path >= entry.path)
-      return "the paths are out of order or contain a duplicate";
+    if (previous_ >= entry.path) return "the paths are out of order or contain a duplicate";
     if (!has_folder(parent_of(entry.path)))
       return "a path's parent is missing or is not a directory";
     if (const char* wrong = wrong_with_fields(entry)) return wrong;
-    if (entry.type == EntryType::directory) folders_.push_back(index);
+    previous_ = entry.path;
+    if (entry.type == EntryType::directory) folders_.push_back(entry.path);
     return nullptr;
   }
 
  private:
   bool has_folder(std::string_view path) {
-    if (path.empty()) return true;
-    if (last_ < entries_.size() && entries_[last_].path == path) return true;
-    const auto at = std::lower_bound(folders_.begin(), folders_.end(), path,
-                                     [this](std::size_t folder, std::string_view wanted) {
-                                       return entries_[folder].path < wanted;
-                                     });
-    if (at == folders_.end() || entries_[*at].path != path) return false;
-    last_ = *at;
-    return true;
+    if (path.empty() || (last_ < folders_.size() && folders_[last_] == path)) return true;
+    const auto at = std::lower_bound(folders_.begin(), folders_.end(), path);
+    last_ = static_cast<std::size_t>(at - folders_.begin());
+    return at != folders_.end() && *at == path;
   }
 
-  const std::vector<TreeEntry>& entries_;
-  std::vector<std::size_t> folders_;  // indices, so ordered by path as well
-  std::size_t last_ = std::numeric_limits<std::size_t>::max();
+  std::string previous_;
+  std::vector<std::string> folders_;  // sorted
+  std::size_t last_ = 0;
 };
 
 void append_text(std::string& bytes, std::string_view text) {
@@ -121,7 +116,7 @@ void append_entry(std::string& bytes, const TreeEntry& entry) {
 /// Takes entries off the front of an encoding. Once something is wrong, it stays so.
 class TreeReader {
  public:
-  explicit TreeReader(std::string_view bytes) : bytes_(bytes) {}
+  TreeReader(std::string_view bytes, std::size_t at) : bytes_(bytes), at_(at) {}
 
   bool at_end() const { return at_ == bytes_.size(); }
   std::size_t at() const { return at_; }
@@ -175,7 +170,7 @@ class TreeReader {
   }
 
   std::string_view bytes_;
-  std::size_t at_ = manifest_header_bytes;
+  std::size_t at_;
   bool cut_short_ = false;
 };
 
@@ -230,11 +225,11 @@ Status check_tree_size(const std::vector<Entry>& entries) {
 
 Status check_manifest(const Manifest& manifest) {
   if (manifest.entries.size() > max_tree_entries) return too_many_entries();
-  TreeCheck check(manifest.entries);
-  for (std::size_t i = 0; i < manifest.entries.size(); ++i) {
-    if (const char* wrong = check.wrong_with(i))
-      return Error{Code::invalid, in_quotes(manifest.entries[i].path) +
-                                      " cannot be part of a tree: " + std::string(wrong)};
+  TreeCheck check;
+  for (const TreeEntry& entry : manifest.entries) {
+    if (const char* wrong = check.wrong_with(entry))
+      return Error{Code::invalid,
+                   in_quotes(entry.path) + " cannot be part of a tree: " + std::string(wrong)};
   }
   return success();
 }
@@ -253,16 +248,99 @@ Result<std::string> encode_manifest(const Manifest& manifest) {
 Result<Manifest> decode_manifest(std::string_view bytes) {
   if (Status fine = check_header(bytes); !fine.ok()) return std::move(fine).error();
   Manifest manifest;
-  TreeCheck check(manifest.entries);
-  TreeReader reader(bytes);
-  while (!reader.at_end()) {
-    const std::size_t begin = reader.at();
-    if (manifest.entries.size() == max_tree_entries) return too_many_entries();
-    const char* wrong = reader.read(manifest.entries.emplace_back());
-    if (wrong == nullptr) wrong = check.wrong_with(manifest.entries.size() - 1);
-    if (wrong != nullptr) return wrong_at(begin, wrong);
-  }
+  const Status read = visit_entries(bytes, {}, [&](TreeEntry&& entry) {
+    manifest.entries.push_back(std::move(entry));
+    return success();
+  });
+  if (!read.ok()) return read.error();
   return manifest;
+}
+
+/// A page ends where the hash of a path says so. An added or removed file then changes one page.
+Result<EncodedTree> encode_tree(const Manifest& manifest) {
+  constexpr std::size_t max_flat_entries = 1000;
+  constexpr std::uint64_t mean_page_entries = 256;
+  constexpr std::size_t full_page_bytes = std::size_t{256} << 10U;
+  // The entry of a file above 256 GiB might not fit into a chunk.
+  const auto is_huge = [](const TreeEntry& entry) { return entry.chunks.size() > 65'536; };
+  if (manifest.entries.size() <= max_flat_entries ||
+      std::ranges::any_of(manifest.entries, is_huge)) {
+    Result<std::string> flat = encode_manifest(manifest);
+    if (!flat.ok()) return std::move(flat).error();
+    return EncodedTree{std::move(flat).value()};
+  }
+  if (Status checked = check_manifest(manifest); !checked.ok()) return std::move(checked).error();
+  EncodedTree tree{std::string(paged_header)};
+  std::string page;
+  std::size_t bytes = manifest_header_bytes;
+  for (const TreeEntry& entry : manifest.entries) {
+    append_entry(page, entry);
+    if (page.size() < full_page_bytes && quick_sum(entry.path) % mean_page_entries != 0 &&
+        &entry != &manifest.entries.back())
+      continue;
+    bytes += page.size();
+    if (bytes > max_manifest_bytes) return manifest_too_large();
+    tree.root += tree.pages.emplace_back(Chunk::of(std::string(page))).id().bytes();
+    append_big_endian(tree.root, static_cast<std::uint32_t>(page.size()));
+    page.clear();
+  }
+  return tree;
+}
+
+Result<std::vector<PageRef>> pages_of(std::string_view root) {
+  std::vector<PageRef> pages;
+  if (!root.starts_with(paged_header)) return pages;
+  std::uint64_t bytes = manifest_header_bytes;
+  for (std::size_t at = paged_header.size(); at < root.size() || pages.empty();
+       at += page_ref_bytes) {
+    if (root.size() - at < page_ref_bytes) return wrong_at(at, "its list of pages is cut short");
+    const auto size = read_big_endian<std::uint32_t>(root, at + Digest::size_bytes);
+    if (size == 0 || size > chunk_size_bytes) return wrong_at(at, "a page has an invalid size");
+    bytes += size;
+    if (bytes > max_manifest_bytes) return manifest_too_large();
+    if (pages.size() == max_tree_entries) return too_many_entries();
+    pages.push_back({*Digest::from_bytes(root.substr(at, Digest::size_bytes)), size});
+  }
+  return pages;
+}
+
+Result<Manifest> decode_page(std::string_view page) {
+  Manifest part;
+  for (TreeReader reader(page, 0); !reader.at_end();)
+    if (const char* wrong = reader.read(part.entries.emplace_back()))
+      return wrong_at(reader.at(), wrong);
+  return part;
+}
+
+Status visit_entries(std::string_view root, const PageLoader& load, const EntryVisitor& visit) {
+  TreeCheck check;
+  std::size_t count = 0;
+  const auto read = [&](TreeReader reader) -> Status {
+    while (!reader.at_end()) {
+      const std::size_t begin = reader.at();
+      if (count++ == max_tree_entries) return too_many_entries();
+      TreeEntry entry;
+      const char* wrong = reader.read(entry);
+      if (wrong == nullptr) wrong = check.wrong_with(entry);
+      if (wrong != nullptr) return wrong_at(begin, wrong);
+      if (Status taken = visit(std::move(entry)); !taken.ok()) return taken;
+    }
+    return success();
+  };
+  const Result<std::vector<PageRef>> pages = pages_of(root);
+  if (!pages.ok()) return pages.error();
+  if (pages.value().empty()) {
+    const Status fine = check_header(root);
+    return fine.ok() ? read({root, manifest_header_bytes}) : fine;
+  }
+  for (const PageRef& ref : pages.value()) {
+    const Result<Chunk> page = load(ref.id);
+    if (!page.ok()) return page.error();
+    if (page.value().bytes().size() != ref.size_bytes)
+      return wrong_at(0, "a page has another size");
+    if (Status fine = read({page.value().bytes(), 0}); !fine.ok()) return fine;
+  }
+  return success();
 }
 
 const TreeEntry* Manifest::find(std::string_view path) const {

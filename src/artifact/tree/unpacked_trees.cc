@@ -87,6 +87,17 @@ bool has_intact_large_files(const std::string& root, const Manifest& manifest) {
   });
 }
 
+/// The store changes the time of a file that it finds damaged. Form::finish may have replaced
+/// others.
+bool has_damaged_link(const std::string& root, const Manifest& manifest) {
+  return std::ranges::any_of(manifest.entries, [&](const TreeEntry& entry) {
+    struct stat status;
+    return FilePosition::applies_to(entry.size_bytes) &&
+           (::lstat((root + "/" + entry.path).c_str(), &status) != 0 ||
+            (status.st_nlink > 1 && posix::mtime_ns(status) != entry.mtime_ns));
+  });
+}
+
 struct ByContent {
   bool operator()(const TreeEntry* one, const TreeEntry* other) const {
     return std::tie(one->size_bytes, one->mtime_ns, one->mode, one->chunks) <
@@ -158,8 +169,9 @@ Result<std::string> UnpackedTrees::unpack(const Digest& tree, const Form& form,
   const std::string path = path_of(tree, form.name);
   Form checked = form;
   if (form.links_into_store && store_.has_missed_content())
-    checked.is_intact = [stored = store_.tree(tree)](const std::string& root) {
-      return !stored.ok() || has_intact_large_files(root, stored.value());
+    checked.is_intact = [&form, stored = store_.tree(tree)](const std::string& root) {
+      return (!form.is_intact || form.is_intact(root)) &&
+             (!stored.ok() || !has_damaged_link(root, stored.value()));
     };
   return find_or_make(path, checked, [&]() -> Status {
     Result<Manifest> manifest = store_.tree(tree);
@@ -215,7 +227,7 @@ Result<std::string> UnpackedTrees::find_or_make(const std::string& path, const F
 
 Status UnpackedTrees::make(const Manifest& manifest, const std::string& path, const Form& form,
                            const std::function<bool()>& interrupted) const {
-  // Jobs reach the plain form only through an overlay or a copy. They can write to the others.
+  // Jobs reach the plain form only through an overlay or a copy.
   const StoreLinks links =
       form.name.empty() || form.links_into_store ? StoreLinks::allowed : StoreLinks::forbidden;
   const std::string part = path + unfinished;
@@ -331,14 +343,15 @@ std::vector<UnpackedTrees::Found> UnpackedTrees::list() const {
 
 /// What cannot be removed is tried the next time.
 void UnpackedTrees::sweep(Instant since,
-                          const std::function<bool(const Digest&, std::size_t)>& goes) {
+                          const std::function<bool(const Digest&, std::size_t, Duration)>& goes) {
   for (const std::string& boot : names_or_none(above_))
     if (const std::string path = above_ + "/" + boot; path != folder_)
       (void)posix::remove_tree_at(AT_FDCWD, path);
   std::map<std::string, std::size_t> newer;
   for (const Found& each : list()) {
     const bool is_whole = !each.form.ends_with(unfinished);
-    if (is_whole && !goes(each.tree, newer[family_of_form(each.form)]++)) continue;
+    const Duration idle = posix::wall_clock() - Instant{each.used_ns / 1'000'000};
+    if (is_whole && !goes(each.tree, newer[family_of_form(each.form)]++, idle)) continue;
     const std::string path = path_of(each.tree, each.form.substr(0, each.form.find('.')));
     std::unique_lock lock(mutex_);
     const auto given = given_out_.find(path);

@@ -110,9 +110,9 @@ Result<wire::Submitted> submit_or_withdraw(Session& session, const wire::SubmitJ
 /// Only its id where there is no upload.
 Result<ContentId> commit_to(std::optional<TreeUpload>& upload, const artifact::Manifest& manifest) {
   if (upload) return upload->commit(manifest);
-  const Result<std::string> bytes = artifact::encode_manifest(manifest);
-  if (!bytes.ok()) return bytes.error();
-  return ContentId(artifact::digest_of(bytes.value()).bytes());
+  const Result<artifact::EncodedTree> tree = artifact::encode_tree(manifest);
+  if (!tree.ok()) return tree.error();
+  return ContentId(tree.value().id().bytes());
 }
 
 }  // namespace

@@ -1,6 +1,7 @@
 #include "client/inputs/tree_upload.h"
 
 #include <algorithm>
+#include <chrono>
 #include <set>
 #include <thread>
 #include <utility>
@@ -96,12 +97,13 @@ Status TreeUpload::close_bundle(wire::PutChunks message) {
   static const std::size_t max_queued = std::min(std::thread::hardware_concurrency(), 16U);
   if (bundle_.empty()) return success();
   const bool compresses = session_.crosses_network();
-  queued_.push_back(std::async(
-      compresses ? std::launch::async | std::launch::deferred : std::launch::deferred,
-      [compresses, put = std::move(message), bundle = std::exchange(bundle_, {})]() mutable {
-        put.bundle = bundle.close(compresses);
-        return std::move(put);
-      }));
+  queued_.push_back(
+      std::async(compresses ? std::launch::async | std::launch::deferred : std::launch::deferred,
+                 [compresses, level = level_.level(), put = std::move(message),
+                  bundle = std::exchange(bundle_, {})]() mutable {
+                   put.bundle = bundle.close(compresses, level);
+                   return std::move(put);
+                 }));
   return send_queued(compresses ? max_queued : 0);
 }
 
@@ -109,7 +111,10 @@ Status TreeUpload::send_queued(std::size_t keep) {
   while (queued_.size() > keep) {
     wire::PutChunks message = queued_.front().get();
     queued_.pop_front();
+    const std::size_t bytes = message.bundle.size();
+    const auto began = std::chrono::steady_clock::now();
     if (Status sent = send(std::move(message)); !sent.ok()) return sent;
+    level_.sent(bytes, std::chrono::steady_clock::now() - began);
   }
   return success();
 }
@@ -120,10 +125,10 @@ Status TreeUpload::send_all() {
 }
 
 Status TreeUpload::encode(const artifact::Manifest& manifest) {
-  Result<std::string> bytes = artifact::encode_manifest(manifest);
-  if (!bytes.ok()) return std::move(bytes).error();
-  encoded_ = std::move(bytes).value();
-  tree_ = ContentId(artifact::digest_of(encoded_).bytes());
+  Result<artifact::EncodedTree> tree = artifact::encode_tree(manifest);
+  if (!tree.ok()) return std::move(tree).error();
+  encoded_ = std::move(tree).value();
+  tree_ = ContentId(encoded_.id().bytes());
   return success();
 }
 
@@ -150,11 +155,22 @@ Result<ContentId> TreeUpload::commit(const artifact::Manifest& manifest) {
   return Error{Code::busy, "the peer no longer has some of the uploaded data"};
 }
 
+Result<bool> TreeUpload::put_pages(const std::vector<ContentId>& missing) {
+  const std::set<std::string_view> wanted(missing.begin(), missing.end());
+  const auto is_wanted = [&](const artifact::Chunk& page) {
+    return wanted.contains(page.id().bytes());
+  };
+  for (const artifact::Chunk& page : encoded_.pages)
+    if (Status sent = is_wanted(page) ? put(page) : success(); !sent.ok()) return sent.error();
+  return std::erase_if(encoded_.pages, is_wanted) > 0;
+}
+
 Result<bool> TreeUpload::commit_encoded() {
+  const std::string& root = encoded_.root;
   Status sent = send_all();
   if (std::exchange(sent_, tree_) != tree_)
-    for (std::size_t at = 0; sent.ok() && at < encoded_.size(); at += wire::piece_limit_bytes)
-      sent = send(wire::PutManifest{encoded_.substr(at, wire::piece_limit_bytes)});
+    for (std::size_t at = 0; sent.ok() && at < root.size(); at += wire::piece_limit_bytes)
+      sent = send(wire::PutManifest{root.substr(at, wire::piece_limit_bytes)});
   if (sent.ok()) sent = still_there();
   if (!sent.ok()) return std::move(sent).error();
   std::optional<wire::Answer> answer;
@@ -163,7 +179,10 @@ Result<bool> TreeUpload::commit_encoded() {
   Status waited = session_.run_until([&] { return answer || !still_there().ok(); });
   if (!waited.ok()) return std::move(waited).error();
   if (!answer) return still_there().error();
-  if (std::holds_alternative<wire::ChunksMissing>(*answer)) return false;
+  if (const auto* absent = std::get_if<wire::ChunksMissing>(&*answer)) {
+    const Result<bool> has_put = put_pages(absent->chunks);
+    return has_put.ok() && has_put.value() ? commit_encoded() : has_put;
+  }
   if (const auto* refused = std::get_if<wire::Refused>(&*answer)) return refusal(*refused);
   const auto* kept = std::get_if<wire::TreeKept>(&*answer);
   if (kept == nullptr || kept->tree != tree_)

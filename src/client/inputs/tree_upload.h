@@ -56,13 +56,16 @@ class TreeUpload : public artifact::ChunkSink {
   Status encode(const artifact::Manifest& manifest);
   /// Commits the encoded manifest. Returns false if the peer lacks chunks of it.
   Result<bool> commit_encoded();
+  /// Puts the pages among `missing`, each at most once. Returns false if there was none.
+  Result<bool> put_pages(const std::vector<ContentId>& missing);
 
   Session& session_;
   std::uint32_t connection_;
   artifact::Bundle bundle_;
+  artifact::CompressionLevel level_;
   std::deque<std::future<wire::PutChunks>> queued_;  ///< being compressed
   std::deque<Query> queries_;                        ///< started, oldest first
-  std::string encoded_;                              ///< the latest manifest
+  artifact::EncodedTree encoded_;                    ///< the latest manifest
   ContentId tree_;                                   ///< its ID
   ContentId sent_;                                   ///< the tree whose manifest the peer holds
   bool is_kept_ = false;                             ///< the peer has all of it

@@ -35,7 +35,12 @@ Status copy_tree(const artifact::ChunkStore& from, const artifact::ChunkStore& t
   if (Status pinned = to.pin(pin, posix::Durability::synced); !pinned.ok()) return pinned;
   Result<artifact::Intake> intake = to.intake();
   if (!intake.ok()) return intake.error();
-  if (const auto put = intake.value().put_tree(tree.value()); !put.ok()) return put.error();
+  // Earlier releases stored large trees flat, and the ID must stay.
+  const std::string root = from.encoded_tree(pin.id).value_or("");
+  const bool is_flat = artifact::decode_manifest(root).ok();
+  const auto kept =
+      is_flat ? intake.value().put_encoded_tree(root) : intake.value().put_tree(tree.value());
+  if (!kept.ok()) return kept.error();
   if (prefers_links)
     if (Status linked = to.link_chunks_of(from, tree.value()); !linked.ok()) return linked;
   const auto missing = artifact::missing(tree.value(), intake.value());

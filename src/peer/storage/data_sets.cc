@@ -18,6 +18,8 @@ constexpr artifact::StoreLimits store_limits{std::uint64_t{10} << 30U,
                                              seconds(std::int64_t{30} * 24 * 3600)};
 constexpr std::size_t most_listed_sets = 256;
 constexpr std::size_t most_unpacked = 4;  ///< of a form, but for those in use
+/// The small files of an unpacked tree are a second copy of those in the store.
+constexpr Duration max_unpacked_idle = seconds(std::int64_t{24} * 3600);
 constexpr Duration use_is_saved_after = seconds(600);
 
 /// Requires a tree of a valid job.
@@ -28,6 +30,10 @@ artifact::Pin pin_by_hand(const ContentId& tree) { return {id_of_tree(tree), "da
 
 bool has_same_name(const DataSet& one, const DataSet& other) {
   return one.kind == other.kind && one.name == other.name;
+}
+
+bool stays_while_there_is_room(const DataSet& set) {
+  return set.kind == DataSet::Kind::data || is_environment(set);
 }
 
 }  // namespace
@@ -193,10 +199,7 @@ void DataSets::remove(const wire::HeldData& held, std::function<void(wire::DataS
         deps_.pins.unpin(pin_by_hand(held.set.tree));
         std::erase_if(held_, [&](const auto& each) { return each.set.tree == held.set.tree; });
         save();
-        collect(Need::limits,
-                [held, told] {
-                  told({{held}, {}});
-                },
+        collect(Need::limits, [held, told] { told({{held}, {}}); },
                 {users->trees.begin(), users->trees.end()});
       });
 }
@@ -251,23 +254,29 @@ void DataSets::collect(Need need, std::function<void()> done, std::vector<Conten
   auto work = [need, unwanted = std::move(unwanted), held = held_,
                in_use = trees_in_use(*state, need), since = posix::awake_clock(),
                &store = deps_.store, &unpacked = deps_.unpacked] {
-    const auto is_gone = [&](const artifact::Digest& tree) {
-      const Result<bool> whole = need == Need::tidy ? true : store.is_whole(tree);
-      return whole.ok() && !whole.value();
-    };
     std::vector<artifact::Digest> ids;
     std::transform(unwanted.begin(), unwanted.end(), std::back_inserter(ids), id_of_tree);
-    if (need != Need::tidy) {
-      // Also what has come of those that are not whole yet.
-      for (const artifact::Digest& tree : in_use)
-        (void)store.pin({tree, "client-0"}, posix::Durability::none);
+    const auto is_gone = [&](const artifact::Digest& tree) {
+      return (need > Need::unwanted || std::ranges::contains(ids, tree)) &&
+             !store.is_whole(tree).value_or(true);
+    };
+    // This also keeps what has come of those that are not whole yet.
+    std::set<artifact::Digest> kept = need == Need::tidy ? std::set<artifact::Digest>() : in_use;
+    for (const wire::HeldData& each : held)
+      if (need == Need::limits && stays_while_there_is_room(each.set) &&
+          !std::ranges::contains(unwanted, each.set.tree))
+        kept.insert(id_of_tree(each.set.tree));
+    for (const artifact::Digest& tree : kept)
+      (void)store.pin({tree, "client-0"}, posix::Durability::none);
+    if (need == Need::unwanted) (void)store.free(ids);
+    if (need > Need::unwanted)
       (void)store.collect(need == Need::room ? artifact::StoreLimits{} : store_limits,
                           posix::wall_clock(), ids);
-      for (const artifact::Digest& tree : in_use) (void)store.unpin({tree, "client-0"});
-    }
-    unpacked.sweep(since, [&](const artifact::Digest& tree, std::size_t newer) {
-      return !in_use.contains(tree) && (need == Need::room || newer >= most_unpacked ||
-                                        std::ranges::count(ids, tree) > 0 || is_gone(tree));
+    for (const artifact::Digest& tree : kept) (void)store.unpin({tree, "client-0"});
+    unpacked.sweep(since, [&](const artifact::Digest& tree, std::size_t newer, Duration idle) {
+      return !in_use.contains(tree) &&
+             (need == Need::room || newer >= most_unpacked || idle >= max_unpacked_idle ||
+              std::ranges::count(ids, tree) > 0 || is_gone(tree));
     });
     std::set<ContentId> gone;
     for (const wire::HeldData& each : held)

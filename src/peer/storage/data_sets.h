@@ -65,9 +65,10 @@ class DataSets {
   AccountHomes& homes() { return homes_; }
 
   enum class Need {
-    tidy,    ///< unpacked trees beyond the last few
-    limits,  ///< and what is over the store's limits
-    room,    ///< all that is here only in case it is wanted again
+    tidy,      ///< unpacked trees beyond the last few
+    unwanted,  ///< and what only the unwanted trees have
+    limits,    ///< and what is over the store's limits, except for listed data and environments
+    room,      ///< all that is here only in case it is wanted again
   };
   /// Removes what nobody needs; `done` may be empty.
   void collect(Need need, std::function<void()> done = {}, std::vector<ContentId> unwanted = {});

@@ -164,7 +164,7 @@ void JobTrees::free(JobId job, std::vector<ContentId> trees, std::function<void(
     unpin(job, tree);
     return !(was_pinned || includes_cached) || is_pinned(tree);
   });
-  trees.empty() ? done() : deps_.collect(std::move(trees), std::move(done));
+  trees.empty() ? done() : deps_.collect(std::move(trees), includes_cached, std::move(done));
 }
 
 void JobTrees::release_after_pins(std::uint64_t pin) {

@@ -40,8 +40,10 @@ class JobTrees {
     const JobSecrets& secrets;
     TreePulls& pulls;
     std::function<void(const DataSet&)> data_set_used;
-    /// Removes these unpinned trees from the store, then calls `done`.
-    std::function<void(std::vector<ContentId>, std::function<void()> done)> collect;
+    /// Removes these unpinned trees from the store, then calls `done`. `is_thorough`: also the
+    /// remains of incomplete ones, and whatever was unpacked from their chunks.
+    std::function<void(std::vector<ContentId>, bool is_thorough, std::function<void()> done)>
+        collect;
   };
 
   JobTrees(Dependencies deps, ClusterEvents& events);

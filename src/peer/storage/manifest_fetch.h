@@ -1,8 +1,10 @@
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <string>
 
+#include "gpl/artifact/chunk_store.h"
 #include "gpl/core/requirement.h"
 #include "gpl/posix/loop.h"
 #include "peer/base/pool.h"
@@ -19,10 +21,12 @@ class ManifestFetch {
     posix::Loop& loop;
     Pool& pool;
     FarSessions& far;
+    /// If set, the pages that this store lacks are fetched too. A proof needs only the root.
+    const artifact::ChunkStore* store = nullptr;
   };
   /// Receives the encoded manifest. Code::busy: the peer is unreachable or silent. Code::not_found:
   /// it refused, or sent something else. It is called once, from the loop, and may destroy this.
-  using Done = std::function<void(Result<std::string>)>;
+  using Done = std::function<void(Result<artifact::EncodedTree>)>;
 
   /// `timeout` applies to each piece.
   ManifestFetch(Dependencies deps, PeerId peer, ContentId tree, Duration timeout, Done done);
@@ -31,16 +35,19 @@ class ManifestFetch {
   ManifestFetch& operator=(const ManifestFetch&) = delete;
 
  private:
-  void request_piece();
-  void receive(const Result<wire::Answer>& response);
-  void finish(Result<std::string> manifest);
+  void request(wire::Question question, void (ManifestFetch::*receive)(wire::Answer&));
+  void receive_root(wire::Answer& response);
+  void request_pages();
+  void receive_pages(wire::Answer& response);
+  void finish(Result<artifact::EncodedTree> manifest);
 
   Dependencies deps_;
   PeerId peer_;
   ContentId tree_;
   Duration timeout_;
   Done done_;
-  std::string received_;
+  artifact::EncodedTree received_;
+  std::deque<artifact::PageRef> lacking_;
   FarSessions::Number request_ = 0;
   posix::Timer timer_;
   Ticket ticket_;

@@ -27,38 +27,73 @@ bool has_content(const std::string& path, const artifact::TreeEntry& entry) {
 
 StagedFiles::StagedFiles(TreeListings& listings, const attempt::AttemptFolder& folder,
                          attempt::StagedMark mark, std::string directory)
-    : mark_(std::move(mark)),
+    : listings_(listings),
+      folder_(folder.descriptor()),
+      mark_(std::move(mark)),
       directory_(std::move(directory)),
-      is_overlay_(::faccessat(folder.descriptor(), attempt::AttemptFolder::overlay_name, F_OK, 0) ==
-                  0) {
-  if (!mark_.tree) return;
+      is_overlay_(::faccessat(folder_, attempt::AttemptFolder::overlay_name, F_OK, 0) == 0) {}
+
+const TreeListing* StagedFiles::tree() const {
+  return (tree_ ? *tree_ : tree_.emplace(load_tree())).get();
+}
+
+std::shared_ptr<const TreeListing> StagedFiles::load_tree() const {
+  if (!mark_.tree) return nullptr;
   const auto id = artifact::Digest::from_bytes(*mark_.tree);
-  tree_ = id ? listings.load(*id) : std::make_shared<TreeListing>();
-  if (tree_) return;
+  if (!id) return std::make_shared<TreeListing>();
+  if (auto stored = listings_.load(*id)) return stored;
   const std::string kept =
-      posix::read_file_at(folder.descriptor(), staged_manifest_name, artifact::max_manifest_bytes)
-          .value_or("");
-  if (artifact::digest_of(kept) != id) return;
-  if (const Result<artifact::Manifest> manifest = artifact::decode_manifest(kept); manifest.ok())
-    tree_ = std::make_shared<TreeListing>(
-        TreeListing{manifest.value(), entries_of(manifest.value()), false});
+      posix::read_file_at(folder_, staged_manifest_name, artifact::max_manifest_bytes).value_or("");
+  const Result<artifact::Manifest> manifest = artifact::decode_manifest(kept);
+  const auto encoded = manifest.ok() ? artifact::encode_tree(manifest.value()) : manifest.error();
+  if (!encoded.ok() || (encoded.value().id() != id && artifact::digest_of(kept) != id))
+    return nullptr;
+  return std::make_shared<TreeListing>(manifest.value(), entries_of(manifest.value()), false);
+}
+
+const TreeListing* StagedFiles::find_page(const TreeOutline& outline,
+                                          const std::string& path) const {
+  const auto load = [&](const artifact::PageRef& ref) {
+    const auto [page, is_new] = pages_.try_emplace(ref.id);
+    if (is_new) page->second = listings_.page(ref.id);
+    return page->second.get();
+  };
+  const auto found = std::ranges::partition_point(outline.pages, [&](const artifact::PageRef& ref) {
+    const TreeListing* page = load(ref);
+    return page != nullptr && page->entries.back().path < path;
+  });
+  return found != outline.pages.end() ? load(*found) : nullptr;
 }
 
 artifact::StartMark StagedFiles::start_mark(const std::string& work) const {
-  if (!tree_) return {mark_.changed_ns};
-  const auto was_rewritten = [this, work](const artifact::Entry& file) {
-    return !has_content(work + "/" + placed_path(directory_, file.path).value_or(""),
-                        *tree_->manifest.find(file.path));
+  const auto id = artifact::Digest::from_bytes(mark_.tree.value_or(""));
+  const bool may_have_left = ::faccessat(folder_, staged_manifest_name, F_OK, 0) == 0;
+  auto outline = id && is_overlay_ && !tree_ && !may_have_left ? listings_.outline(*id) : nullptr;
+  if (outline && outline->pages.empty()) outline.reset();
+  if (!outline && tree() == nullptr) return {mark_.changed_ns};
+  const auto listing_at = [this, outline](const std::string& path) {
+    return outline ? find_page(*outline, path) : tree();
   };
+  const auto was_rewritten = [this, work, listing_at](const artifact::Entry& file) {
+    return !has_content(work + "/" + placed_path(directory_, file.path).value_or(""),
+                        *listing_at(file.path)->manifest.find(file.path));
+  };
+  static const std::vector<artifact::Entry> none;
   // Only a cluster that gives jobs a layout can store removals.
-  return {mark_.changed_ns, &tree_->entries, was_rewritten, is_overlay_ ? &mark_.upper : nullptr,
-          !directory_.empty()};
+  artifact::StartMark start{mark_.changed_ns, outline ? &none : &tree()->entries, was_rewritten,
+                            is_overlay_ ? &mark_.upper : nullptr, !directory_.empty()};
+  if (outline)
+    start.page_at = [listing_at](const std::string& path) {
+      const TreeListing* page = listing_at(path);
+      return page != nullptr ? &page->entries : &none;
+    };
+  return start;
 }
 
 Status StagedFiles::keep_manifest(const attempt::AttemptFolder& folder) const {
-  if (!tree_ || ::faccessat(folder.descriptor(), staged_manifest_name, F_OK, 0) == 0)
+  if (::faccessat(folder.descriptor(), staged_manifest_name, F_OK, 0) == 0 || tree() == nullptr)
     return success();
-  const Result<std::string> encoded = artifact::encode_manifest(tree_->manifest);
+  const Result<std::string> encoded = artifact::encode_manifest(tree()->manifest);
   if (!encoded.ok()) return encoded.error();
   return posix::replace_file_at(folder.descriptor(), staged_manifest_name, encoded.value());
 }

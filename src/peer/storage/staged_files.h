@@ -1,6 +1,8 @@
 #pragma once
 
+#include <map>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "gpl/artifact/made_files.h"
@@ -9,26 +11,34 @@
 
 namespace gpl::peer {
 
-/// The files with which an attempt started, to compare its directory with. All methods block.
+/// The files with which an attempt started, to compare its directory with. All methods block. The
+/// listings and the directory must outlive it.
 class StagedFiles {
  public:
   StagedFiles(TreeListings& listings, const attempt::AttemptFolder& folder,
               attempt::StagedMark mark, std::string directory);
 
   /// Null if the manifest is no longer stored. Times alone then decide what has changed.
-  const TreeListing* tree() const { return tree_.get(); }
+  const TreeListing* tree() const;
   const attempt::StagedMark& mark() const { return mark_; }
-  /// The result refers to this object.
+  /// The result refers to this object. For an overlay, it reads only the pages that it needs.
   artifact::StartMark start_mark(const std::string& work) const;
   /// Copies the manifest into the attempt's directory. A checkpoint leaves the store once it is
   /// replaced.
   Status keep_manifest(const attempt::AttemptFolder& folder) const;
 
  private:
+  std::shared_ptr<const TreeListing> load_tree() const;
+  /// Returns the first page with an entry at or after `path`, or null.
+  const TreeListing* find_page(const TreeOutline& outline, const std::string& path) const;
+
+  TreeListings& listings_;
+  int folder_;
   attempt::StagedMark mark_;
   std::string directory_;  ///< of the job's layout
   bool is_overlay_;
-  std::shared_ptr<const TreeListing> tree_;
+  mutable std::optional<std::shared_ptr<const TreeListing>> tree_;
+  mutable std::map<artifact::Digest, std::shared_ptr<const TreeListing>> pages_;
 };
 
 }  // namespace gpl::peer

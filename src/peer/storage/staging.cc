@@ -75,14 +75,16 @@ const artifact::TreeEntry* find_entry(const TreeListing* tree, const std::string
   return tree != nullptr ? tree->manifest.find(path) : nullptr;
 }
 
-/// Returns `never` or `gladly`. `whole` is as for Staging::prepare.
+/// Returns `never` or `gladly`. `whole` and `base` are as for Staging::prepare.
 Staging::Overlay choose_overlay(TreeListings& listings, const ContentId& tree,
-                                Staging::Overlay wanted, const std::string& whole) {
-  if (whole.empty() && wanted != Staging::Overlay::unless_shared) return wanted;
-  const auto listing = listing_of(listings, tree);
-  if (!whole.empty() && find_entry(listing.get(), whole) != nullptr) return Staging::Overlay::never;
+                                Staging::Overlay wanted, const std::string& whole,
+                                const ContentId& base = {}) {
+  if (!whole.empty() && find_entry(listing_of(listings, tree).get(), whole) != nullptr)
+    return Staging::Overlay::never;
   if (wanted != Staging::Overlay::unless_shared) return wanted;
-  return listing && !listing->can_be_shared ? Staging::Overlay::gladly : Staging::Overlay::never;
+  const Result<artifact::Digest> lower = digest_of_tree(base.empty() ? tree : base);
+  const auto outline = lower.ok() ? listings.outline(lower.value()) : nullptr;
+  return outline && !outline->can_be_shared ? Staging::Overlay::gladly : Staging::Overlay::never;
 }
 
 /// What cannot be made whole is removed. It may be whole already: the word of it was lost with the
@@ -216,11 +218,11 @@ Result<std::vector<wire::ResultFile>> gather(TreeListings& listings, const Subje
           subject.layout.directory.empty() && without_tree ? attempt.read_layout() : subject.layout;
       const std::string& directory = layout.directory;
       const StagedFiles staged(listings, attempt, *mark.value(), directory);
-      const TreeListing* tree = staged.tree();
       const Result<bool> is_as_staged =
           attempt.collect(staged.start_mark(attempt.work_path()), layout);
       if (!is_as_staged.ok()) return is_as_staged.error();
-      if (is_as_staged.value() && tree && tree->can_be_shared && !mark.value()->tree->empty())
+      const TreeListing* tree = is_as_staged.value() ? staged.tree() : nullptr;
+      if (tree != nullptr && tree->can_be_shared && !mark.value()->tree->empty())
         copy = *mark.value()->tree + directory;
     }
     Status written = attempt.write_collected({subject.job, subject.task, posix::wall_clock()});
@@ -321,7 +323,8 @@ void Staging::prepare(const Fence& fence, ContentId tree, Prepared done, Overlay
         const StageWork work{store,     unpacked,  *layered,
                              *listings, path,      tree,
                              usage,     directory, [&] { return interrupted->load(); }};
-        return work.run(choose_overlay(*listings, tree, overlay, whole) == Overlay::gladly, base);
+        const Overlay chosen = choose_overlay(*listings, tree, overlay, whole, base.value_or(""));
+        return work.run(chosen == Overlay::gladly, base);
       },
       [this, fence, interrupted = asked.interrupted,
        done = std::move(done)](const Result<Files>& staged) {

@@ -63,8 +63,10 @@ Storage::Storage(const LocalPeer& local, Cluster& cluster, const auth::KeyPair& 
               .pulls = pulls_,
               .data_set_used = [this](const DataSet& set) { data_.used(set); },
               .collect =
-                  [this](std::vector<ContentId> unwanted, std::function<void()> done) {
-                    data_.collect(DataSets::Need::limits, std::move(done), std::move(unwanted));
+                  [this](std::vector<ContentId> unwanted, bool is_thorough,
+                         std::function<void()> done) {
+                    data_.collect(is_thorough ? DataSets::Need::limits : DataSets::Need::unwanted,
+                                  std::move(done), std::move(unwanted));
                   }},
              cluster.events()),
       variables_({.pool = pool_,

@@ -114,10 +114,9 @@ struct TreeIntake::State {
   const artifact::ChunkStore& store;
   const std::string owner;
   bool is_forwarded = false;
-  std::mutex work_mutex;  // guards the next four, because `close` runs outside the strand
+  std::mutex work_mutex;  // guards the next three, because `close` runs outside the strand
   std::optional<artifact::Intake> intake;
-  std::optional<artifact::Manifest> manifest;  // of a commit that lacked chunks
-  std::string encoded_manifest;
+  std::string encoded_manifest;  // of a commit that lacked chunks
   std::optional<Error> failed;
 
  private:
@@ -169,7 +168,6 @@ Status TreeIntake::State::begin() {
 
 void TreeIntake::State::end() {
   intake.reset();
-  manifest.reset();
   std::string().swap(encoded_manifest);
   failed.reset();
 }
@@ -216,16 +214,8 @@ void TreeIntake::State::put(ReceivedBundle& bundle) {
 
 Result<TreeIntake::Answer> TreeIntake::State::commit(std::string encoded, bool manifest_too_large) {
   const std::lock_guard lock(work_mutex);
-  Status ready = manifest_too_large ? Status(too_large()) : begin();
-  if (ready.ok() && (!encoded.empty() || !manifest)) {
-    Result<artifact::Manifest> decoded = artifact::decode_manifest(encoded);
-    if (decoded.ok()) {
-      manifest = std::move(decoded).value();
-      encoded_manifest = std::move(encoded);
-    } else {
-      ready = decoded.error();
-    }
-  }
+  const Status ready = manifest_too_large ? Status(too_large()) : begin();
+  if (!encoded.empty()) encoded_manifest = std::move(encoded);
   Result<Answer> answer = ready.ok() ? keep_tree() : Result<Answer>(ready.error());
   const bool incomplete =
       answer.ok() && std::holds_alternative<wire::ChunksMissing>(answer.value());
@@ -234,7 +224,7 @@ Result<TreeIntake::Answer> TreeIntake::State::commit(std::string encoded, bool m
 }
 
 Result<TreeIntake::Answer> TreeIntake::State::keep_tree() {
-  Result<std::vector<artifact::Digest>> absent = artifact::missing(*manifest, *intake);
+  Result<std::vector<artifact::Digest>> absent = intake->missing_of(encoded_manifest);
   if (!absent.ok()) return absent.error();
   if (!absent.value().empty()) {
     absent.value().resize(std::min(absent.value().size(), most_missing));

@@ -11,33 +11,57 @@ namespace {
 constexpr std::uint64_t max_shared_bytes = std::uint64_t{256} << 20U;
 constexpr std::size_t max_shared_entries = 20'000;
 
-/// Returns the number of entries and their bytes. The files that a job gets from the rest of its
-/// project do not count, so that they never decide whether it has an overlay.
-std::pair<std::uint64_t, std::uint64_t> weight_of(const artifact::Manifest& manifest) {
-  std::uint64_t counts[2] = {};
-  std::uint64_t bytes[2] = {};
-  for (const artifact::TreeEntry& entry : manifest.entries) {
-    const bool is_other = is_above(entry.path) || is_tree_note(entry.path);
-    if (!is_other || entry.type != artifact::EntryType::directory) ++counts[is_other ? 1 : 0];
-    bytes[is_other ? 1 : 0] += entry.size_bytes;
+/// The number of entries and their bytes. The files that a job gets from the rest of its project do
+/// not count, so that they never decide whether it has an overlay.
+class TreeWeight {
+ public:
+  TreeWeight() = default;
+  explicit TreeWeight(const artifact::Manifest& manifest) {
+    for (const artifact::TreeEntry& entry : manifest.entries) add(entry);
   }
-  // The factor leaves room for git's files.
-  return {counts[0] + (counts[1] > 2 * artifact::max_project_files ? counts[1] : 0),
-          bytes[0] + (bytes[1] > 2 * artifact::max_project_bytes ? bytes[1] : 0)};
+  void add(const artifact::TreeEntry& entry) {
+    const bool is_other = is_above(entry.path) || is_tree_note(entry.path);
+    if (!is_other || entry.type != artifact::EntryType::directory) ++counts_[is_other ? 1 : 0];
+    bytes_[is_other ? 1 : 0] += entry.size_bytes;
+  }
+  /// The factor leaves room for git's files.
+  bool exceeds(std::uint64_t count, std::uint64_t bytes) const {
+    return counts_[0] + (counts_[1] > 2 * artifact::max_project_files ? counts_[1] : 0) > count ||
+           bytes_[0] + (bytes_[1] > 2 * artifact::max_project_bytes ? bytes_[1] : 0) > bytes;
+  }
+  bool can_be_shared() const { return !exceeds(max_shared_entries, max_shared_bytes); }
+
+ private:
+  std::uint64_t counts_[2] = {};
+  std::uint64_t bytes_[2] = {};
+};
+
+/// `make` runs outside the lock. A full cache starts over.
+template <class T, class Make>
+std::shared_ptr<const T> find_or_make(std::mutex& mutex,
+                                      std::map<artifact::Digest, std::shared_ptr<const T>>& cache,
+                                      const artifact::Digest& id, const Make& make) {
+  constexpr std::size_t max_cached = 64;
+  std::unique_lock lock(mutex);
+  if (const auto found = cache.find(id); found != cache.end()) return found->second;
+  lock.unlock();
+  std::optional<T> made = make();
+  if (!made) return nullptr;
+  lock.lock();
+  if (cache.size() >= max_cached) cache.clear();
+  return cache[id] = std::make_shared<const T>(*std::move(made));
 }
 
 }  // namespace
 
 bool can_be_shared(const artifact::Manifest& manifest) {
-  const auto [count, bytes] = weight_of(manifest);
-  return count <= max_shared_entries && bytes <= max_shared_bytes;
+  return TreeWeight(manifest).can_be_shared();
 }
 
 bool is_worth_unpacking(const artifact::Manifest& manifest) {
   constexpr std::size_t few_entries = 200;
   constexpr std::uint64_t few_bytes = std::uint64_t{8} << 20U;
-  const auto [count, bytes] = weight_of(manifest);
-  return count > few_entries || bytes > few_bytes;
+  return TreeWeight(manifest).exceeds(few_entries, few_bytes);
 }
 
 std::vector<artifact::Entry> entries_of(const artifact::Manifest& manifest) {
@@ -69,6 +93,31 @@ std::shared_ptr<const TreeListing> TreeListings::load(const artifact::Digest& tr
   kept_ = latest_ == tree && listing->entries.size() <= max_kept_entries ? listing : nullptr;
   latest_ = tree;
   return listing;
+}
+
+std::shared_ptr<const TreeOutline> TreeListings::outline(const artifact::Digest& tree) {
+  return find_or_make(mutex_, outlines_, tree, [&]() -> std::optional<TreeOutline> {
+    const Result<std::string> root = store_.encoded_tree(tree);
+    auto pages = root.ok() ? artifact::pages_of(root.value()) : root.error();
+    if (!pages.ok()) return std::nullopt;
+    TreeWeight weight;
+    const Status read = store_.visit_tree(tree, [&](artifact::TreeEntry&& entry) -> Status {
+      weight.add(entry);
+      return weight.can_be_shared() ? success() : Error{Code::too_large, "the rest cannot matter"};
+    });
+    if (!read.ok() && weight.can_be_shared()) return std::nullopt;
+    return TreeOutline{std::move(pages).value(), read.ok()};
+  });
+}
+
+std::shared_ptr<const TreeListing> TreeListings::page(const artifact::Digest& id) {
+  return find_or_make(mutex_, pages_, id, [&]() -> std::optional<TreeListing> {
+    const Result<artifact::StoredChunk> stored = store_.chunk(id);
+    const auto part =
+        stored.ok() ? artifact::decode_page(stored.value().chunk.bytes()) : stored.error();
+    if (!part.ok()) return std::nullopt;
+    return TreeListing{part.value(), entries_of(part.value())};
+  });
 }
 
 }  // namespace gpl::peer

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -23,20 +24,31 @@ struct TreeListing {
   bool can_be_shared = true;
 };
 
-/// Decodes trees, and keeps one that is requested twice in a row: each task of an array needs the
-/// same one, and decoding can take longer than the task. Safe for any thread.
+/// What a task needs to know of a tree that it mounts.
+struct TreeOutline {
+  std::vector<artifact::PageRef> pages;  ///< none if it is flat
+  bool can_be_shared = true;
+};
+
+/// Decodes trees and caches the results: each task of an array needs the same tree, and decoding
+/// can take longer than the task. Safe for any thread.
 class TreeListings {
  public:
   explicit TreeListings(const artifact::ChunkStore& store) : store_(store) {}
 
-  /// Returns null if the tree cannot be read.
+  // These return null if the store cannot supply the listing.
+  /// Keeps a tree that is requested twice in a row.
   std::shared_ptr<const TreeListing> load(const artifact::Digest& tree);
+  std::shared_ptr<const TreeOutline> outline(const artifact::Digest& tree);
+  std::shared_ptr<const TreeListing> page(const artifact::Digest& id);
 
  private:
   const artifact::ChunkStore& store_;
   std::mutex mutex_;
   std::optional<artifact::Digest> latest_;
   std::shared_ptr<const TreeListing> kept_;  ///< of `latest_`, or null
+  std::map<artifact::Digest, std::shared_ptr<const TreeOutline>> outlines_;
+  std::map<artifact::Digest, std::shared_ptr<const TreeListing>> pages_;
 };
 
 }  // namespace gpl::peer

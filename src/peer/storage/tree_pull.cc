@@ -80,17 +80,18 @@ Status take_from_outputs(const artifact::ChunkStore& store, const artifact::Mani
   return committed.ok() ? success() : committed.error();
 }
 
-/// `encoded`: the manifest, which is kept first, so that the tree's pin keeps its chunks; "": it
-/// may be here. Code::not_found: it is not.
+/// `encoded`: the manifest, which is kept first, so that the tree's pin keeps its chunks; empty:
+/// it may be here. Code::not_found: it is not.
 PullPlan plan_of(const artifact::ChunkStore& store, const artifact::Digest& id,
-                 const std::string& encoded, const ForwardedUploads& forwarded) {
+                 const artifact::EncodedTree& encoded, const ForwardedUploads& forwarded) {
   const Result<artifact::Manifest> manifest =
-      encoded.empty() ? store.tree(id) : artifact::decode_manifest(encoded);
+      encoded.root.empty() ? store.tree(id) : store.decode(encoded);
   if (!manifest.ok()) return manifest.error();
-  if (!encoded.empty()) {
+  if (!encoded.root.empty()) {
     Result<artifact::Intake> intake = store.intake();
     if (!intake.ok()) return intake.error();
-    if (const auto put = intake.value().put_encoded_tree(encoded); !put.ok()) return put.error();
+    if (const auto put = intake.value().put_encoded_tree(encoded.root, encoded.pages); !put.ok())
+      return put.error();
     if (const auto kept = intake.value().commit(); !kept.ok()) return kept.error();
   }
   if (Status taken = take_from_outputs(store, manifest.value()); !taken.ok()) return taken.error();
@@ -159,7 +160,7 @@ TreePull::TreePull(const PullSite& site, PullLimits limits, const artifact::Dige
                   },
                   [this] { return next_order(); }, limits.outstanding}) {
   // Once it is pinned, so that what is there stays.
-  site_.pins.then(ticket_.guard([this] { make_plan(""); }));
+  site_.pins.then(ticket_.guard([this] { make_plan({}); }));
 }
 
 TreePull::~TreePull() {
@@ -182,8 +183,9 @@ void TreePull::search(std::optional<PeerId> first, const PullOrigin& origin) {
   sources_[*first].knows_tree = true;
 }
 
-void TreePull::make_plan(std::string manifest) {
-  const Pool::Length length = Pool::length_of(manifest.size());
+void TreePull::make_plan(artifact::EncodedTree manifest) {
+  const Pool::Length length =
+      manifest.pages.empty() ? Pool::length_of(manifest.root.size()) : Pool::Length::lengthy;
   site_.pool.ask(
       ticket_,
       [&store = site_.store, id = id_, manifest = std::move(manifest),
@@ -221,7 +223,7 @@ void TreePull::next_holder() {
   if (!holders_.empty()) {
     holder_ = holders_.front();
     holders_.pop_front();
-    return fetch_manifest(manifest_, *holder_, [this](Result<std::string> manifest) {
+    return fetch_manifest(manifest_, *holder_, [this](Result<artifact::EncodedTree> manifest) {
       manifest.ok() ? make_plan(std::move(manifest).value()) : next_holder();
     });
   }
@@ -232,7 +234,8 @@ void TreePull::next_holder() {
 
 void TreePull::fetch_manifest(std::optional<ManifestFetch>& fetch, PeerId peer,
                               ManifestFetch::Done done) {
-  fetch.emplace(ManifestFetch::Dependencies{site_.loop, site_.pool, site_.far}, peer,
+  const artifact::ChunkStore* store = parts_.empty() ? &site_.store : nullptr;
+  fetch.emplace(ManifestFetch::Dependencies{site_.loop, site_.pool, site_.far, store}, peer,
                 parts_.empty() ? transfer_.tree : known_as_, limits_.silence, std::move(done));
 }
 
@@ -324,7 +327,7 @@ bool TreePull::may_learn_hashes(PeerId peer, Source& source) {
   if (source.knows_tree || !site_.needs_proof || !site_.needs_proof(peer, known_as_))
     return source.knows_tree = true;
   if (!source.proof)
-    fetch_manifest(source.proof, peer, [this, peer, &source](const Result<std::string>& manifest) {
+    fetch_manifest(source.proof, peer, [this, peer, &source](const auto& manifest) {
       source.proof.reset();
       source.knows_tree = manifest.ok();
       manifest.ok() ? scheduler_.fill() : drop(peer);

@@ -103,7 +103,7 @@ class TreePull {
     std::optional<ManifestFetch> proof;
   };
 
-  void make_plan(std::string manifest);
+  void make_plan(artifact::EncodedTree manifest);
   void planned(Result<std::vector<Part>> parts);
   void next_holder();
   void fetch_manifest(std::optional<ManifestFetch>& fetch, PeerId peer, ManifestFetch::Done done);

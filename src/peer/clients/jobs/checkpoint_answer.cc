@@ -28,11 +28,11 @@ class CheckpointAnswer : public AnsweringWith<CheckpointContext> {
     proof_.emplace(
         ManifestFetch::Dependencies{context().local.loop, context().pool, context().bulk}, worker,
         checkpoint_.tree, manifest_timeout,
-        guarded([this](const Result<std::string>& manifest) { propose_if(manifest); }));
+        guarded([this](const Result<artifact::EncodedTree>& manifest) { propose_if(manifest); }));
   }
 
  private:
-  void propose_if(const Result<std::string>& manifest) {
+  void propose_if(const Result<artifact::EncodedTree>& manifest) {
     if (!manifest.ok() && manifest.error().code != Code::busy) return refuse(manifest.error());
     if (!manifest.ok()) return answer(wire::Again{manifest.error().message});
     context().replicated.propose(checkpoint_, guarded([this](const Result<Applied>& applied) {

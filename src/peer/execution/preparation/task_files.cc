@@ -60,27 +60,29 @@ void TaskFiles::ask_next(JobId job) {
   const PeerId holder = search.holders.front();
   search.holders.pop_front();
   const ContentId tree = tree_of(*search.job, DataSet::Kind::task_files);
-  const auto fetched = [this, job, holder](Result<std::string> manifest) {
+  const auto fetched = [this, job, holder](Result<artifact::EncodedTree> manifest) {
     manifest.ok() ? decode(job, holder, std::move(manifest).value()) : ask_next(job);
   };
   if (holder == deps_.local.identity.peer)
     return deps_.pool.ask(
         ticket_,
-        [&store = deps_.store, tree] {
-          return store.encoded_tree(*artifact::Digest::from_bytes(tree));
+        [&store = deps_.store, tree]() -> Result<artifact::EncodedTree> {
+          Result<std::string> root = store.encoded_tree(*artifact::Digest::from_bytes(tree));
+          if (!root.ok()) return root.error();
+          return artifact::EncodedTree{std::move(root).value()};
         },
         fetched);
   search.fetch.emplace(
-      ManifestFetch::Dependencies{deps_.local.loop, deps_.pool, deps_.download.bulk}, holder, tree,
-      PullLimits().silence, fetched);
+      ManifestFetch::Dependencies{deps_.local.loop, deps_.pool, deps_.download.bulk, &deps_.store},
+      holder, tree, PullLimits().silence, fetched);
 }
 
-void TaskFiles::decode(JobId job, PeerId holder, std::string manifest) {
+void TaskFiles::decode(JobId job, PeerId holder, artifact::EncodedTree manifest) {
   deps_.pool.ask(
       ticket_,
       [&store = deps_.store, tree = searches_.at(job).job->tree, holder,
        manifest = std::move(manifest)]() -> Result<std::shared_ptr<const Index>> {
-        Result<artifact::Manifest> files = artifact::decode_manifest(manifest);
+        Result<artifact::Manifest> files = store.decode(manifest);
         Result<std::string> lines = files.ok() ? read_stored_lines(store, tree) : files.error();
         if (!lines.ok()) return lines.error();
         return std::make_shared<const Index>(

@@ -38,7 +38,7 @@ class TaskFiles {
   };
 
   void ask_next(JobId job);
-  void decode(JobId job, PeerId holder, std::string manifest);
+  void decode(JobId job, PeerId holder, artifact::EncodedTree manifest);
   void finish(JobId job, const Result<std::shared_ptr<const Index>>& index);
 
   InputFetch::Dependencies deps_;
