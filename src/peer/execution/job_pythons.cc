@@ -99,8 +99,8 @@ artifact::UnpackedTrees::Form python_form(const JobPython& python, const std::st
   };
   // Earlier releases unpacked conda environments without relocating them, under the name for "".
   const std::string origin = interpreter.empty() ? python.environment.root : interpreter;
-  return {"py" + artifact::digest_of(origin).hex().substr(0, 6), without_writing, finish,
-          is_intact};
+  return {"py" + artifact::digest_of(origin).hex().substr(0, 6), without_writing, finish, is_intact,
+          true};
 }
 
 }  // namespace
