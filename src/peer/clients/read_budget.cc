@@ -6,7 +6,9 @@
 namespace gpl::peer {
 namespace {
 
-constexpr std::size_t max_peer_read_bytes = std::size_t{64} << 20U;
+constexpr std::size_t max_peer_read_bytes = std::size_t{96} << 20U;
+/// The rest is for connections that hold nothing, so that slow receivers cannot take all of it.
+constexpr std::size_t max_pipelined_read_bytes = std::size_t{64} << 20U;
 constexpr std::size_t max_connection_read_bytes = std::size_t{40} << 20U;
 constexpr Duration read_poll_interval = milliseconds(5);
 
@@ -50,17 +52,19 @@ bool ReadQueue::recount() {
     const Moment before = std::exchange(budget.backlog_seen_at, deps_.loop.now());
     budget.backlog.count_ms += std::min(deps_.loop.now() - before, read_poll_interval).count_ms;
   }
-  const bool wants_room = !waiting_.empty() && held < max_connection_read_bytes;
-  if (wants_room && !is_in_line_) budget.line.push_back(this);
-  if (!wants_room && is_in_line_) std::erase(budget.line, this);
-  is_in_line_ = wants_room;
-  return wants_room && budget.line.front() == this && budget.used_bytes < max_peer_read_bytes;
+  const bool joins_line =
+      !waiting_.empty() && counted_bytes_ == 0 && held < max_connection_read_bytes;
+  if (joins_line && !is_in_line_) budget.line.push_back(this);
+  if (!joins_line && is_in_line_) std::erase(budget.line, this);
+  is_in_line_ = joins_line;
+  if (joins_line) return budget.line.front() == this && budget.used_bytes < max_peer_read_bytes;
+  return !waiting_.empty() && held < max_connection_read_bytes &&
+         budget.used_bytes < max_pipelined_read_bytes;
 }
 
 void ReadQueue::step() {
   while (recount()) {
-    deps_.budget->line.pop_front();
-    is_in_line_ = false;
+    if (std::exchange(is_in_line_, false)) deps_.budget->line.pop_front();
     Request request = std::move(waiting_.front());
     waiting_.pop_front();
     const auto* file = std::get_if<wire::FetchFile>(&request.second);

@@ -20,7 +20,7 @@ class ReadQueue;
 /// The memory that a peer spends on responses with file content, for all of its connections.
 struct ReadBudget {
   std::size_t used_bytes = 0;
-  std::deque<ReadQueue*> line;  ///< the connections that wait for room, in turn
+  std::deque<ReadQueue*> line;  ///< the connections that hold nothing and wait for room
 
   /// Records a response that goes over the network.
   void sent(std::size_t bytes) {
