@@ -25,6 +25,7 @@
 namespace gpl::artifact {
 
 class ChunkIndex;
+class EarlyFiles;
 class References;
 
 /// The open folders of a store. May be used by several threads.
@@ -44,8 +45,9 @@ struct StoreFolders {
   posix::Fd damaged;  ///< objects that turned out not to be what their names say
   std::shared_ptr<ChunkIndex> index;
   std::shared_ptr<References> references;
+  std::shared_ptr<EarlyFiles> early;
   OutputIndex outputs;
-  mutable std::atomic<bool> has_missed = false;
+  mutable std::atomic<std::uint64_t> misses = 0;
   std::atomic<bool> writes_file_objects = false;
 
  private:
@@ -128,6 +130,7 @@ class ChunkStore {
   /// Like `chunk`, but also reads from output files.
   Result<Chunk> any_chunk(const Digest& id) const;
   OutputIndex& outputs() const { return folders_->outputs; }
+  EarlyFiles& early_files() const { return *folders_->early; }
   Result<Manifest> tree(const Digest& id) const;
   /// Checks and decodes a tree that need not be stored. The store supplies the pages that it lacks.
   Result<Manifest> decode(const EncodedTree& tree) const;
@@ -139,7 +142,8 @@ class ChunkStore {
   bool link_file(const TreeEntry& entry, int destination,
                  const std::function<bool()>& interrupted) const;
   /// Something that was to be read was damaged or gone: what was whole need not be any more.
-  bool has_missed_content() const { return folders_->has_missed; }
+  bool has_missed_content() const { return misses() > 0; }
+  std::uint64_t misses() const { return folders_->misses; }
   /// A chunk, by its name alone.
   bool has(const Digest& id) const;
   ChunkLookup lookup() const { return ChunkLookup(*folders_); }

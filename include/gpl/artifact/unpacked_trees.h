@@ -114,6 +114,8 @@ class UnpackedTrees {
   std::condition_variable changed_;
   std::set<std::string> busy_;  ///< paths that are being made or removed
   std::map<std::string, Instant> given_out_;
+  /// The environment whose links were checked last, and ChunkStore::misses at that time.
+  std::pair<std::string, std::uint64_t> checked_;
   std::pair<std::string, std::shared_ptr<const Manifest>>
       latest_;  ///< the likeliest one to be updated
 };

@@ -72,6 +72,11 @@ void ChunkIndex::add(const std::string& object, const FileObject::Rows& rows) {
   insert(object, rows);
 }
 
+bool ChunkIndex::is_complete() {
+  const std::lock_guard lock(mutex_);
+  return !has_skipped_;
+}
+
 void ChunkIndex::remove(const std::string& object, const std::vector<Digest>& ids) {
   const std::lock_guard lock(mutex_);
   fresh_stamps_s_.erase(object);
@@ -128,10 +133,13 @@ void ChunkIndex::load() {
   const posix::Fd folder(::openat(objects, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   const Result<std::vector<std::string>> names = posix::names_in(folder.get());
   loaded_ = names.ok();
+  has_skipped_ = !loaded_;
   if (!loaded_) return;
   for (const std::string& name : names.value()) {
     if (is_pack_name(name)) {
-      if (const auto rows = read_pack_list(objects, name); rows.ok()) insert(name, rows.value());
+      const auto rows = read_pack_list(objects, name);
+      if (rows.ok()) insert(name, rows.value());
+      has_skipped_ = has_skipped_ || !rows.ok();
     } else if (is_file_object_name(name)) {
       const Result<FileObject> object = FileObject::open(folders_, name);
       if (!object.ok()) continue;

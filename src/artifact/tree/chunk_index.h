@@ -36,6 +36,8 @@ class ChunkIndex {
   explicit ChunkIndex(const StoreFolders& folders) : folders_(folders) {}
 
   std::optional<Place> find(const Digest& id);
+  /// False if a pack could not be opened, so that a chunk may only seem to be absent.
+  bool is_complete();
   /// The object has these chunks, one after the other.
   void add(const std::string& object, const std::vector<ChunkRow>& rows);
   void add(const std::string& object, const FileObject::Rows& rows);
@@ -58,6 +60,7 @@ class ChunkIndex {
   const StoreFolders& folders_;
   std::mutex mutex_;
   bool loaded_ = false;
+  bool has_skipped_ = false;
   std::unordered_map<Digest, Place, DigestHash> places_;
   std::unordered_map<std::string, std::int64_t> fresh_stamps_s_;
 };

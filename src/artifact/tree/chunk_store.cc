@@ -17,6 +17,7 @@
 #include "artifact/tree/references.h"
 #include "artifact/tree/stored_objects.h"
 #include "gpl/artifact/chunk.h"
+#include "gpl/artifact/early_files.h"
 #include "gpl/artifact/hard_links.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
@@ -74,7 +75,7 @@ Status make_store_folders(StoreFolders& folders) {
 // Who asks for an object can do nothing else about a damaged one than about one that is not there.
 Error as_missing(const StoreFolders& folders, Error error) {
   if (error.code != Code::invalid) return error;
-  folders.has_missed = true;
+  ++folders.misses;
   return {Code::not_found, std::move(error.message)};
 }
 
@@ -274,8 +275,12 @@ Result<std::string> load_root(const StoreFolders& folders, const Digest& id,
 Result<Chunk> load_page(const StoreFolders& folders, const Digest& id, OpenObject& pack,
                         const StoreLock* lock) {
   Result<StoredChunk> page = load_chunk(folders, id, pack, lock);
-  if (!page.ok()) return as_missing(folders, std::move(page).error());
-  return std::move(page).value().chunk;
+  if (page.ok()) return std::move(page).value().chunk;
+  if (page.error().code != Code::not_found || folders.index->is_complete())
+    return as_missing(folders, std::move(page).error());
+  // A collection would delete the chunks below a page that it takes for absent.
+  folders.index->forget();
+  return Error{Code::io, "cannot open all objects of the store " + folders.path};
 }
 
 Result<std::unique_ptr<StoreFolders>> StoreFolders::open(const std::string& path) {
@@ -296,6 +301,7 @@ Result<std::unique_ptr<StoreFolders>> StoreFolders::open(const std::string& path
   if (!opened.ok()) return std::move(opened).error();
   folders->index = std::make_shared<ChunkIndex>(*folders);
   folders->references = std::make_shared<References>(*folders);
+  folders->early = std::make_shared<EarlyFiles>(path + "/early");
   return Result<std::unique_ptr<StoreFolders>>(std::move(folders));
 }
 
@@ -351,7 +357,7 @@ Result<StoredChunk> ChunkStore::chunk(const Digest& id, OpenObject& pack) const 
   // The chunk may just have moved to another object.
   if (!chunk.ok() && (chunk.error().code == Code::busy || chunk.error().code == Code::not_found))
     chunk = load_chunk(*folders_, id, pack);
-  if (!chunk.ok()) folders_->has_missed = true;
+  if (!chunk.ok()) ++folders_->misses;
   return chunk.ok() ? std::move(chunk) : as_missing(*folders_, std::move(chunk).error());
 }
 

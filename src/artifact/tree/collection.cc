@@ -126,6 +126,10 @@ class Collection {
     return folders_.references->has(id) || std::ranges::binary_search(of_intakes_, id);
   }
 
+  bool is_unwanted(const Digest& id) {
+    return unwanted_.contains(id) || (drops_orphans_ && is_orphan(id));
+  }
+
   /// Removes the object if it is not needed, and is unwanted or over the limits. Returns whether it
   /// did; a file object may lose only some chunks.
   Result<bool> remove_unneeded(const std::string& name, bool is_over) {
@@ -136,8 +140,7 @@ class Collection {
     if (!is_over && unwanted_.empty()) return false;
     const std::optional<std::vector<Digest>> ids = ids_in(name);
     if (!ids || std::ranges::any_of(*ids, [&](const Digest& id) { return is_needed(id); }) ||
-        (!is_over &&
-         std::ranges::none_of(*ids, [&](const Digest& id) { return unwanted_.contains(id); })))
+        (!is_over && std::ranges::none_of(*ids, [&](const Digest& id) { return is_unwanted(id); })))
       return false;
     if (::unlinkat(folders_.objects.get(), name.c_str(), 0) != 0 && errno != ENOENT)
       return store_error(folders_, "cannot remove unused data", errno);
@@ -153,9 +156,7 @@ class Collection {
                                                     : success();
     std::vector<Digest> dropped;
     Status trimmed = object.value().trim([&](const Digest& id) {
-      if (is_needed(id) ||
-          (!is_over && !unwanted_.contains(id) && !(drops_orphans_ && is_orphan(id))))
-        return true;
+      if (is_needed(id) || (!is_over && !is_unwanted(id))) return true;
       dropped.push_back(id);
       return false;
     });

@@ -268,7 +268,13 @@ Result<std::vector<Digest>> Intake::find_absent_pages(std::string_view root) {
   if (!pages.ok()) return pages.error();
   std::vector<Digest> ids;
   for (const PageRef& page : pages.value()) ids.push_back(page.id);
-  return ids.empty() ? ids : find_absent(ids);
+  Result<std::vector<Digest>> absent = ids.empty() ? ids : find_absent(ids);
+  if (!absent.ok() || absent.value().empty()) return absent;
+  // Pages start a new pack, because one damaged file takes its whole pack with it.
+  const Status closed = close_pack();
+  if (closed.ok()) return absent;
+  drop_staged();
+  return closed.error();
 }
 
 Result<std::vector<Digest>> Intake::missing_of(std::string_view root) {

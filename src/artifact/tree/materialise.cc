@@ -20,6 +20,7 @@
 #include "artifact/tree/parallel.h"
 #include "artifact/tree/positional_io.h"
 #include "artifact/tree/tree_diff.h"
+#include "gpl/artifact/early_files.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/fd.h"
@@ -222,7 +223,11 @@ class TreeWriter {
 
   Status add_file(const TreeEntry& entry) {
     constexpr std::size_t max_threads = 3;  // writes to one file are serialized
-    const posix::Fd to = create(entry);
+    const int parent = open_parent(entry.path);
+    if (parent < 0) return cannot_make(entry.path);
+    const std::string name = entry.path.substr(entry.path.rfind('/') + 1);
+    if (store_.early_files().take(entry, parent, name)) return success();
+    const posix::Fd to = make_file(parent, name, entry.mode);
     if (!to.valid()) return cannot_make(entry.path);
     const std::size_t count = entry.chunks.size();
     const auto add_large = [&](std::size_t index, const StopCheck& stop) -> Status {
@@ -242,16 +247,14 @@ class TreeWriter {
   }
 
   /// Neighbouring files share a directory, whose path is then resolved only once.
-  posix::Fd create(const TreeEntry& entry) {
-    const std::size_t slash = entry.path.rfind('/');
-    if (slash == std::string::npos) return make_file(destination_, entry.path, entry.mode);
-    const std::string_view parent = std::string_view(entry.path).substr(0, slash);
-    if (parent != parent_path_ || !parent_.valid()) {
-      parent_path_ = parent;
+  int open_parent(std::string_view path) {
+    const std::size_t slash = path.rfind('/');
+    if (slash == std::string::npos) return destination_;
+    if (path.substr(0, slash) != parent_path_ || !parent_.valid()) {
+      parent_path_ = path.substr(0, slash);
       parent_ = posix::open_for_lookup(destination_, parent_path_);
-      if (!parent_.valid()) return {};
     }
-    return make_file(parent_.get(), entry.path.substr(slash + 1), entry.mode);
+    return parent_.get();
   }
 
   /// Skips the call for a mode that the umask has been seen to leave intact.

@@ -94,7 +94,7 @@ bool has_damaged_link(const std::string& root, const Manifest& manifest) {
     struct stat status;
     return FilePosition::applies_to(entry.size_bytes) &&
            (::lstat((root + "/" + entry.path).c_str(), &status) != 0 ||
-            (status.st_nlink > 1 && posix::mtime_ns(status) != entry.mtime_ns));
+            (status.st_nlink > 1 && posix::mtime_ns(status) > entry.mtime_ns));
   });
 }
 
@@ -168,8 +168,14 @@ Result<std::string> UnpackedTrees::unpack(const Digest& tree, const Form& form,
                                           const std::function<bool()>& interrupted) {
   const std::string path = path_of(tree, form.name);
   Form checked = form;
-  if (form.links_into_store && store_.has_missed_content())
-    checked.is_intact = [&form, stored = store_.tree(tree)](const std::string& root) {
+  const std::uint64_t misses = form.links_into_store ? store_.misses() : 0;
+  const auto is_checked = [&] {
+    const std::lock_guard lock(mutex_);
+    return checked_ == std::pair(path, misses);
+  };
+  if (misses > 0 && !is_checked())
+    checked.is_intact = [&, stored = store_.tree(tree)](const std::string& root) {
+      if (form.finish) checked_ = {path, misses};
       return (!form.is_intact || form.is_intact(root)) &&
              (!stored.ok() || !has_damaged_link(root, stored.value()));
     };

@@ -85,9 +85,6 @@ Status TreeUpload::put(const artifact::Chunk& chunk) {
 }
 
 Status TreeUpload::put_at(const artifact::Chunk& chunk, const artifact::FilePosition& position) {
-  constexpr std::size_t small_edit_chunks = 3;
-  if (file_chunks_++ == small_edit_chunks && forward_request_)
-    (void)session_.ask(*forward_request_, [](wire::Answer&&) {});
   if (Status sent = close_bundle(); !sent.ok()) return sent;
   bundle_.add(chunk);
   return close_bundle({{}, ContentId(position.file.bytes()), position.index});
@@ -95,7 +92,10 @@ Status TreeUpload::put_at(const artifact::Chunk& chunk, const artifact::FilePosi
 
 Status TreeUpload::close_bundle(wire::PutChunks message) {
   static const std::size_t max_queued = std::min(std::thread::hardware_concurrency(), 16U);
+  constexpr std::size_t small_edit_bundles = 3;
   if (bundle_.empty()) return success();
+  if (bundles_++ == small_edit_bundles && forward_request_)
+    (void)session_.ask(*forward_request_, [](wire::Answer&&) {});
   const bool compresses = session_.crosses_network();
   queued_.push_back(
       std::async(compresses ? std::launch::async | std::launch::deferred : std::launch::deferred,

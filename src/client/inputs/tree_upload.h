@@ -34,7 +34,7 @@ class TreeUpload : public artifact::ChunkSink {
   /// another peer (Code::busy), or this fails. `hash` is called only if `entries` might not fit.
   Status find_room(const std::vector<artifact::Entry>& entries,
                    const std::function<Result<artifact::Manifest>()>& hash);
-  /// If `entries` are large, lets the peer forward them to the job's likely worker as they arrive.
+  /// If `entries` are large, lets the job's likely worker receive and unpack them early.
   void forward_for(const Requirement& needs, const std::vector<artifact::Entry>& entries);
 
   /// Puts the manifest of what was put. Code::busy also when the peer lacks chunks of it after all.
@@ -70,7 +70,7 @@ class TreeUpload : public artifact::ChunkSink {
   ContentId sent_;                                   ///< the tree whose manifest the peer holds
   bool is_kept_ = false;                             ///< the peer has all of it
   std::optional<wire::AskChunks> forward_request_;
-  std::size_t file_chunks_ = 0;  ///< calls of `put_at`
+  std::size_t bundles_ = 0;  ///< so far
   std::string what_;
   TransferLine line_;
 };

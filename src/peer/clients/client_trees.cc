@@ -106,22 +106,28 @@ void ClientTrees::start_forward(const Requirement& needs, std::uint64_t bytes) {
   job.submitted_by = session_.user_name();
   const Submitter& owner = session_.submitter();
   PeerId preferred = cluster.replicated.consensus().facts().leader;
+  std::set<PeerId> workers;
   for (const command::Placing& placing :
-       place_at_submit(*state, job, posix::wall_clock(), {}, owner.peer, person_of(owner, job)))
+       place_at_submit(*state, job, posix::wall_clock(), {}, owner.peer, person_of(owner, job))) {
+    workers.insert(placing.peer);
     if (placing.peer != context_.local.identity.peer) preferred = placing.peer;
+  }
+  intake().unpacks_early =
+      workers.contains(context_.local.identity.peer) && context_.pulls.has_spare_room(bytes);
   // Machines with the role worker are not among the trusted ones.
   const std::vector<PeerId> peers = first_copy_candidates(*state, cluster.mesh.trusted(preferred));
   if (peers.empty() || bytes == 0) return;
   posix::Loop& loop = context_.local.loop;
-  forward_ = std::make_unique<UploadForward>(
-      loop, context_.pool, connect_by_mesh(loop, cluster.mesh), peers.front(), bytes);
-  intake().on_file_chunk = [this](auto chunk, const artifact::FilePosition& position) {
-    if (forward_) forward_->add(std::move(chunk), position);
+  forward_ =
+      std::make_unique<UploadForward>(loop, context_.pool, connect_by_mesh(loop, cluster.mesh),
+                                      peers.front(), bytes, workers.contains(peers.front()));
+  intake().on_bundle = [this](auto chunks, const auto& position) {
+    if (forward_) forward_->add({std::move(chunks), position});
   };
 }
 
 void ClientTrees::ask(const OpenQuestion& question, wire::AskChunks& asked) {
-  if (*asked.forward_for) {
+  if (*asked.forward_for && !session_.caller().is_peer) {
     start_forward(**asked.forward_for, *asked.upload_bytes);
     return session_.answer(question, wire::ChunksMissing{});
   }
@@ -130,6 +136,7 @@ void ClientTrees::ask(const OpenQuestion& question, wire::AskChunks& asked) {
     if (!context_.pulls.has_spare_room(*asked.upload_bytes))
       return session_.refuse(question, Error{Code::io, "the disk has no space to spare"});
     if (!intake_) context_.pulls.add_forwarded(intake().allow_take_over());
+    intake_->unpacks_early = asked.forward_for->has_value();
     return find_missing(question, std::move(asked.chunks));
   }
   InputEviction& eviction = context_.eviction;
@@ -166,6 +173,7 @@ void ClientTrees::put(const wire::PutManifest& asked) { intake().put_manifest(as
 
 void ClientTrees::commit(const OpenQuestion& question) {
   if (forward_) forward_->stop();
+  if (intake_) intake_->unpacks_early = false;
   if (failed_) {
     forward_.reset();
     refuse_as_full(question, *std::exchange(failed_, std::nullopt));

@@ -36,10 +36,11 @@ Status copy_tree(const artifact::ChunkStore& from, const artifact::ChunkStore& t
   Result<artifact::Intake> intake = to.intake();
   if (!intake.ok()) return intake.error();
   // Earlier releases stored large trees flat, and the ID must stay.
-  const std::string root = from.encoded_tree(pin.id).value_or("");
-  const bool is_flat = artifact::decode_manifest(root).ok();
-  const auto kept =
-      is_flat ? intake.value().put_encoded_tree(root) : intake.value().put_tree(tree.value());
+  const Result<std::string> root = from.encoded_tree(pin.id);
+  if (!root.ok()) return unless_lost(root.error());
+  const auto kept = artifact::decode_manifest(root.value()).ok()
+                        ? intake.value().put_encoded_tree(root.value())
+                        : intake.value().put_tree(tree.value());
   if (!kept.ok()) return kept.error();
   if (prefers_links)
     if (Status linked = to.link_chunks_of(from, tree.value()); !linked.ok()) return linked;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "gpl/artifact/early_files.h"
 #include "gpl/config/system_worker.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
@@ -273,6 +274,7 @@ void DataSets::collect(Need need, std::function<void()> done, std::vector<Conten
       (void)store.collect(need == Need::room ? artifact::StoreLimits{} : store_limits,
                           posix::wall_clock(), ids);
     for (const artifact::Digest& tree : kept) (void)store.unpin({tree, "client-0"});
+    store.early_files().sweep(need == Need::room || (need == Need::limits && !ids.empty()));
     unpacked.sweep(since, [&](const artifact::Digest& tree, std::size_t newer, Duration idle) {
       return !in_use.contains(tree) &&
              (need == Need::room || newer >= most_unpacked || idle >= max_unpacked_idle ||

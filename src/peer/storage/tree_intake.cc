@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "gpl/artifact/chunk.h"
+#include "gpl/artifact/early_files.h"
 #include "gpl/artifact/intake.h"
 #include "gpl/artifact/manifest.h"
 #include "gpl/posix/random.h"
@@ -65,14 +66,19 @@ Status set_pins(const artifact::ChunkStore& store, const std::vector<artifact::P
 /// A received bundle. The first thread that needs its chunks verifies them, and others wait for it.
 class ReceivedBundle {
  public:
-  ReceivedBundle(ByteChain bytes, const std::optional<artifact::FilePosition>& position)
-      : bytes_(std::move(bytes)), position_(position) {}
+  ReceivedBundle(ByteChain bytes, const std::optional<artifact::FilePosition>& position,
+                 artifact::EarlyFiles* early)
+      : bytes_(std::move(bytes)), position_(position), early_(early) {}
 
   const Result<std::vector<artifact::Chunk>>& chunks() {
     const std::lock_guard lock(mutex_);
-    if (!chunks_) chunks_ = artifact::Bundle::open(std::exchange(bytes_, {}));
-    if (chunks_->ok())  // This spares the one thread that writes.
-      for (const artifact::Chunk& chunk : chunks_->value()) (void)chunk.sum();
+    if (chunks_) return *chunks_;
+    chunks_ = artifact::Bundle::open(std::exchange(bytes_, {}));
+    if (!chunks_->ok()) return *chunks_;
+    for (const artifact::Chunk& chunk : chunks_->value()) {
+      (void)chunk.sum();  // This spares the one thread that writes.
+      if (early_ != nullptr) early_->put(chunk);
+    }
     return *chunks_;
   }
   const std::optional<artifact::FilePosition>& position() const { return position_; }
@@ -81,6 +87,7 @@ class ReceivedBundle {
   std::mutex mutex_;
   ByteChain bytes_;
   std::optional<artifact::FilePosition> position_;
+  artifact::EarlyFiles* early_;
   std::optional<Result<std::vector<artifact::Chunk>>> chunks_;
 };
 
@@ -285,7 +292,9 @@ void TreeIntake::put(ByteChain bundle, const ContentId& file, std::uint32_t inde
   const std::size_t bytes = bundle.size();
   std::optional<artifact::FilePosition> position;
   if (!file.empty()) position = {artifact::digest_of(salt_ + file), index};
-  const auto received = std::make_shared<ReceivedBundle>(std::move(bundle), position);
+  const auto received = std::make_shared<ReceivedBundle>(
+      std::move(bundle), position,
+      unpacks_early && !position ? &state_->store.early_files() : nullptr);
   // Only a limited number are verified early, because a compressed bundle grows when it is opened.
   constexpr std::size_t max_verified_ahead = 12;
   if (strand_->pending() > 0 && strand_->pending() <= max_verified_ahead)
@@ -294,19 +303,18 @@ void TreeIntake::put(ByteChain bundle, const ContentId& file, std::uint32_t inde
           if (const auto waiting = weak.lock()) (void)waiting->chunks();
         },
         Pool::Length::lengthy);
-  using SharedChunk = std::shared_ptr<const artifact::Chunk>;
+  using SharedChunks = std::shared_ptr<const std::vector<artifact::Chunk>>;
   strand_->ask(
-      [state = state_, received, reports = position && on_file_chunk]() -> SharedChunk {
+      [state = state_, received, reports = on_bundle != nullptr]() -> SharedChunks {
         state->put(*received);
-        if (!reports || !received->chunks().ok() || received->chunks().value().size() != 1)
-          return {};
-        return {received, received->chunks().value().data()};
+        if (!reports || !received->chunks().ok() || received->chunks().value().empty()) return {};
+        return {received, &received->chunks().value()};
       },
-      [this, bytes, position](SharedChunk chunk) {
-        if (chunk) on_file_chunk(std::move(chunk), *position);
+      [this, bytes, position](SharedChunks chunks) {
+        if (chunks) on_bundle(std::move(chunks), position);
         taken(bytes);
       },
-      Pool::length_of(bytes));
+      unpacks_early ? Pool::Length::lengthy : Pool::length_of(bytes));
   queued_bytes_ += bytes;
   if (high_ || queued_bytes_ <= high_water_bytes) return;
   high_ = true;

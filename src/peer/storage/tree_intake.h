@@ -91,9 +91,13 @@ class TreeIntake {
   /// begins. Code::invalid, too_large, io.
   void commit(Committed done);
 
-  /// Is called after a chunk of a large file was verified. It applies to later calls of `put`.
-  std::function<void(std::shared_ptr<const artifact::Chunk>, const artifact::FilePosition&)>
-      on_file_chunk;
+  // These two apply to later calls of `put`.
+  /// Is called after a bundle was verified.
+  std::function<void(std::shared_ptr<const std::vector<artifact::Chunk>>,
+                     const std::optional<artifact::FilePosition>&)>
+      on_bundle;
+  /// This peer will probably unpack the tree: see artifact::EarlyFiles.
+  bool unpacks_early = false;
 
   /// If the intake has chunks of this file, commits them, refuses further ones, and returns the
   /// FilePosition::file under which the rest belongs. It waits for the disk, and may be called on

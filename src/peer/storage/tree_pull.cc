@@ -5,6 +5,7 @@
 #include <unordered_set>
 #include <utility>
 
+#include "gpl/artifact/early_files.h"
 #include "gpl/posix/random.h"
 
 namespace gpl::peer {
@@ -19,6 +20,7 @@ constexpr std::size_t most_sources = 16;
 constexpr std::size_t max_background_requests = 2;
 constexpr std::uint64_t min_pull_commit_bytes = std::uint64_t{4} << 20U;
 constexpr std::uint64_t max_pull_commit_bytes = std::uint64_t{256} << 20U;
+constexpr std::uint64_t min_early_unpack_bytes = std::uint64_t{16} << 20U;
 constexpr Duration pull_commit_interval = seconds(1);
 /// Other peers can fetch a part from here only after its commit.
 constexpr Duration shared_pull_commit_interval = milliseconds(100);
@@ -112,6 +114,7 @@ struct TreePull::Store {
 
   Status put(const artifact::Chunk& chunk, const std::optional<artifact::FilePosition>& position) {
     (void)chunk.sum();  // outside the lock
+    if (unpacks_early && !position) chunks.early_files().put(chunk);
     const std::lock_guard lock(mutex);
     if (status.ok() && !intake) {
       Result<artifact::Intake> begun = chunks.intake();
@@ -134,6 +137,7 @@ struct TreePull::Store {
   }
 
   const artifact::ChunkStore& chunks;
+  bool unpacks_early = false;  ///< set before the first `put`
   std::mutex mutex;
   std::optional<artifact::Intake> intake;
   bool has_uncommitted = false;
@@ -184,8 +188,9 @@ void TreePull::search(std::optional<PeerId> first, const PullOrigin& origin) {
 }
 
 void TreePull::make_plan(artifact::EncodedTree manifest) {
-  const Pool::Length length =
-      manifest.pages.empty() ? Pool::length_of(manifest.root.size()) : Pool::Length::lengthy;
+  const Pool::Length length = artifact::pages_of(manifest.root).value_or({}).empty()
+                                  ? Pool::length_of(manifest.root.size())
+                                  : Pool::Length::lengthy;
   site_.pool.ask(
       ticket_,
       [&store = site_.store, id = id_, manifest = std::move(manifest),
@@ -209,6 +214,10 @@ void TreePull::planned(PullPlan parts) {
     return end(Error{Code::io, "the disk has no space to spare"});
   if (site_.lacks_room)
     if (auto full = site_.lacks_room(transfer_.all_bytes)) return end(std::move(*full));
+  // The first copy of a job's files may be the rest of a forwarded upload.
+  store_->unpacks_early = transfer_.all_bytes >= min_early_unpack_bytes && site_.has_spare_room &&
+                          (will_unpack_ || site_.store.early_files().is_active()) &&
+                          site_.has_spare_room(transfer_.all_bytes);
   if (holder_) {
     sources_[*holder_].has.whole = true;  // until it says otherwise
     sources_[*holder_].knows_tree = true;

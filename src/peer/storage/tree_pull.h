@@ -77,6 +77,8 @@ class TreePull {
   /// pull that requests no further chunks.
   enum class Priority { full, background, paused };
   void set_priority(Priority priority) { priority_ = priority; }
+  /// A job on this peer waits for the tree.
+  void expect_unpacking() { will_unpack_ = true; }
   /// It has received a part. A pull that stalls ends by itself: see PullLimits.
   bool is_progressing() const { return transfer_.here_bytes > 0; }
   bool searches() const { return searches_; }
@@ -133,6 +135,7 @@ class TreePull {
   std::optional<PeerId> output_holder_;
   Priority priority_ = Priority::full;
   bool searches_ = false;
+  bool will_unpack_ = false;
   bool asks_others_ = false;  ///< for the manifest, when `holders_` are through
   std::deque<PeerId> holders_;
   std::optional<PeerId> holder_;  ///< who is asked for it

@@ -25,6 +25,7 @@ void TreePulls::bring(const ContentId& tree, std::optional<PeerId> from, std::ui
   if (!awaited.pull)
     awaited.pull = std::make_unique<TreePull>(
         site_, limits_, *id, [this, tree](Status how) { ended(tree, std::move(how)); });
+  if (jobs_.contains(pin)) awaited.pull->expect_unpacking();
   if (!only_here) awaited.pull->search(from, origin);
   set_priorities();
 }

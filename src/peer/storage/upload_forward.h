@@ -2,6 +2,8 @@
 
 #include <deque>
 #include <memory>
+#include <optional>
+#include <vector>
 
 #include "gpl/artifact/chunk.h"
 #include "peer/base/pool.h"
@@ -15,31 +17,36 @@ namespace gpl::peer {
 /// closes with it. For the loop's thread.
 class UploadForward {
  public:
-  /// The target takes chunks only while it has `tree_bytes` to spare.
+  /// The target takes chunks only while it has `tree_bytes` to spare. `is_worker`: it will probably
+  /// run the job.
   UploadForward(posix::Loop& loop, Pool& pool, FarSessions::Connect connect, PeerId target,
-                std::uint64_t tree_bytes)
+                std::uint64_t tree_bytes, bool is_worker)
       : pool_(pool),
         target_(target),
         tree_bytes_(tree_bytes),
+        is_worker_(is_worker),
         far_(loop, std::move(connect), seconds(60)) {}
 
-  void add(std::shared_ptr<const artifact::Chunk> chunk, const artifact::FilePosition& position);
+  /// One bundle, which is not empty.
+  struct Item {
+    std::shared_ptr<const std::vector<artifact::Chunk>> chunks;
+    std::optional<artifact::FilePosition> position;
+  };
+  void add(Item item);
   /// Only the chunks that are on their way are still sent.
   void stop();
 
  private:
-  struct Item {
-    std::shared_ptr<const artifact::Chunk> chunk;
-    artifact::FilePosition position;
-  };
   void fill();
-  void query(const artifact::Digest& id, std::function<void(bool is_missing)> done);
-  void send(const Item& item);
+  void query(std::vector<ContentId> ids,
+             std::function<void(const std::vector<ContentId>&)> missing);
+  void send(const Item& item, const std::vector<ContentId>& missing);
   void finish_item();
 
   Pool& pool_;
   PeerId target_;
   std::uint64_t tree_bytes_;
+  bool is_worker_;
   FarSessions far_;
   std::deque<Item> waiting_;
   std::size_t in_flight_ = 0;

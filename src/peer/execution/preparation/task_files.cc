@@ -88,7 +88,12 @@ void TaskFiles::decode(JobId job, PeerId holder, artifact::EncodedTree manifest)
         return std::make_shared<const Index>(
             Index{std::move(files).value(), std::move(lines).value(), holder});
       },
-      [this, job](const Result<std::shared_ptr<const Index>>& index) { finish(job, index); },
+      [this, job](const Result<std::shared_ptr<const Index>>& index) {
+        // Another holder may have a page that is missing here.
+        const bool may_find = !index.ok() && index.error().code == Code::not_found &&
+                              !searches_.at(job).holders.empty();
+        may_find ? ask_next(job) : finish(job, index);
+      },
       Pool::Length::lengthy);
 }
 
