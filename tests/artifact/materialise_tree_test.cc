@@ -11,6 +11,7 @@
 #include <sys/resource.h>
 
 #include "../forked.h"
+#include "gpl/artifact/early_files.h"
 #include "stored.h"
 
 TEST_SUITE("tree materialise") {
@@ -268,6 +269,32 @@ TEST_CASE("an interruption ends it with its own code and leaves nothing") {
   REQUIRE_FALSE(made.ok());
   CHECK(made.error().code == Code::busy);
   CHECK(destination.empty());
+}
+
+TEST_CASE("an early file becomes one file of the tree, and the rest comes from the store") {
+  const TemporaryFolder state;
+  const TemporaryFolder source;
+  const TemporaryFolder destination;
+  for (const char* path : {"a", "same/as a"}) source.write(path, "content");
+  source.write("other", "other");
+  REQUIRE(::chmod((source / "a").c_str(), 0751) == 0);
+  const ChunkStore store = opened(state / "store");
+  const Manifest manifest = stored(store, source.path());
+  for (const char* content : {"content", "unused"})
+    store.early_files().put(Chunk::of(std::string(content)));
+  must(materialise_tree(manifest, store, destination.path(), nullptr));
+  MemorySink sink;
+  CHECK(taken(destination.path(), sink).manifest == manifest);
+  CHECK(status_of(destination / "a").st_nlink == 1);
+  const auto left = [&] {
+    return std::ranges::count_if(
+        std::filesystem::recursive_directory_iterator(state / "store/early"),
+        [](const auto& entry) { return entry.is_regular_file(); });
+  };
+  store.early_files().sweep(false);
+  CHECK(left() == 1);
+  opened(state / "store").early_files().sweep(false);  // as after a restart
+  CHECK(left() == 0);
 }
 
 }  // TEST_SUITE("tree materialise")

@@ -92,4 +92,14 @@ TEST_CASE_FIXTURE(UnpackedVersion, "a tree is built from the store if the update
   CHECK(names(path.parent_path()) == std::vector{latest.hex()});
 }
 
+TEST_CASE_FIXTURE(UnpackedVersion, "a sweep learns how long a tree has been idle") {
+  fs::last_write_time(first_path, fs::file_time_type::clock::now() - std::chrono::hours(2));
+  for (const int hours : {3, 1}) {
+    unpacked.sweep(idle().since, [&](const Digest&, std::size_t, Duration unused) {
+      return unused > seconds(std::int64_t{hours} * 3600);
+    });
+    CHECK(fs::exists(first_path) == (hours == 3));
+  }
+}
+
 }  // TEST_SUITE("unpacked trees")

@@ -52,3 +52,17 @@ def test_forgetting_a_job_deletes_what_was_forwarded_to_a_machine_that_never_ran
     ok(home, "cancel", job, first)
     ok(home, "forget", "--everything", job)
     assert not any(file_objects(node) for node in nodes)
+
+
+@pytest.mark.parametrize("is_entry", [False, True])
+def test_the_worker_creates_small_files_before_the_job_exists(nodes, run, is_entry):
+    home, other, worker = nodes
+    (run.base / "set").mkdir()
+    for number in range(200):
+        (run.base / f"set/{number}").write_bytes(os.urandom(400_000))
+    entry, options = worker if is_entry else home, ("--on", worker.name, "--data", run.base / "set")
+    assert entry("submit", *options, "--after", "999", "--", "true").returncode == 125
+    early = eventually(lambda: {path.stat().st_ino for path in worker.state().glob("store/early/*/*/*.400000")})
+    assert not list(other.state().glob("store/early/*"))
+    ok(entry, "run", *options, "--", "diff", "-r", "set", run.base / "set")
+    assert early <= {path.stat().st_ino for path in worker.state().glob("unpacked/**/set/*")}

@@ -64,6 +64,15 @@ def test_a_venv_travels_once_and_of_an_upgrade_only_its_files(pair):
     assert (kept["kind"], kept["name"], kept["peers"]) == ("python", str(venv.root), ["box"])
 
 
+def test_a_large_library_is_stored_once(pair):
+    laptop, box = pair
+    venv = Venv(laptop.work / ".venv").install("thing", "1")
+    (venv.site / "libcuda.bin").write_bytes(os.urandom(20 << 20))
+    serve(laptop, box, venv)
+    assert out_of(laptop("run", "--", "python", "-c", VERSION)) == "1"
+    assert int(box.command("du", "-sm", box.state, check=True).stdout.split()[0]) < 38
+
+
 def test_scripts_work_the_project_is_the_jobs_own_and_nothing_can_be_installed(pair):
     laptop, box = pair
     venv = Venv(laptop.home / "a venv").install("thing", "1")

@@ -1,0 +1,104 @@
+"""Beside a data set of many files, a job costs what has changed."""
+import json
+import os
+import pathlib
+
+import pytest
+from capabilities import needs
+from conftest import eventually
+from continuity import one_worker, shell, write
+from machines import machines, together
+from members import ok
+from namespaces import needs_namespaces
+
+node = pytest.fixture(one_worker)
+pytestmark = needs("uts_namespace")
+COUNT = 24_000  # too many to copy for each task
+
+
+def make_set(directory, count=COUNT):
+    """A flat listing of it takes 2 MB, and 0.8 MB compressed."""
+    for number in range(count):
+        if number % 1000 == 0:
+            (directory / f"{number // 1000}").mkdir(parents=True)
+        (directory / f"{number // 1000}/image_{number}.jpg").write_text(f"{number}\n")
+    return directory
+
+
+def bytes_read(node, action):
+    def count():
+        return int(pathlib.Path(f"/proc/{node.process.pid}/io").read_text().split()[1])
+    before = count()
+    action()
+    return count() - before
+
+
+@needs_namespaces
+def test_an_edit_sends_little_to_each_peer(gpl):
+    with machines(gpl, 3, names=["laptop", "entry", "box"]) as (laptop, entry, box):
+        together(entry, box)
+        laptop.take_key(entry)
+        laptop.env.update(GPL_PEERS=entry.host.v4)
+        data = make_set(laptop.base / "set")
+
+        def train():
+            before = [peer.received_bytes() for peer in (entry, box)]
+            output = ok(laptop, "run", "--on", "box", "--data", data, "--", "cat", "code", "set/7/image_7000.jpg")
+            return output.split(), max(peer.received_bytes() - earlier for peer, earlier in zip((entry, box), before))
+        write(laptop, {"code": "one\n"})
+        assert train()[0] == ["one", "7000"]
+        for path, expected in ((laptop.work / "code", ["two", "7000"]), (data / "7/image_7000.jpg", ["two", "two"])):
+            path.write_text("two\n")
+            output, received = train()
+            assert output == expected and received < 300_000
+
+
+def test_a_task_reads_no_listing_and_its_changes_are_found(node):
+    write(node, {".gitignore": "set"})
+    make_set(node.place.work / "set")
+
+    def array():
+        ok(node, "run", "--data", "set", "--array", "1-4", "--out", "", *shell("echo > result"))
+    array()
+    assert bytes_read(node, array) < 1_000_000
+    script = "echo new > set/3/image_3000.jpg; : >> set/9/image_9000.jpg; rm -r set/5 set/23/image_23999.jpg; echo > set/0/a"
+    job = node.submit("--data", "set", *shell(script))
+    ok(node, "wait", job)
+    ok(node, "get", job, "--into", "got")
+    got = node.place.work / "got"
+    assert sorted(str(path.relative_to(got)) for path in got.rglob("*") if path.is_file()) == ["set/0/a", "set/3/image_3000.jpg"]
+    listed = ok(node, "run", "--data", f"{job}:set=left", *shell("find left -type f | wc -l; ls left/5 2>/dev/null; true"))
+    assert int(listed) == COUNT - 1000
+
+
+@needs_namespaces
+def test_the_files_of_many_tasks_reach_another_machine(gpl):
+    with machines(gpl, 2, names=["entry", "box"]) as (entry, box):
+        together(entry, box)
+        make_set(entry.work / "set", 1200)
+        done = ok(entry, "run", "--on", "box", "--each-file", "set/*/*.jpg", "--chunk", "600", "--", "cat", "{}")
+        assert len(done.splitlines()) == 1200
+
+
+def test_a_save_does_not_read_the_listings_of_other_jobs(node):
+    data = make_set(node.place.base / "set", 5000)
+    script = "mkdir out; for n in 1 2 3; do echo $n > new; mv new out/state; sleep 1.2; done"
+
+    def saves():
+        ok(node, "run", "--out", "", "--checkpoint", "out", "--checkpoint-every", "1s", *shell(script))
+    for number in range(5):
+        write(node, {"code": str(number)})
+        ok(node, "run", "--data", data, "--", "true")
+    saves()
+    assert bytes_read(node, saves) < 400_000
+
+
+def test_a_data_set_that_no_job_holds_outlasts_the_age_limit(node):
+    for name in ("kept", "removed"):
+        (node.place.base / name).write_bytes(os.urandom(2_000_000))
+    ok(node, "run", "--data", node.place.base / "kept", "--data", node.place.base / "removed", "--", "true")
+    for path in (node.state() / "store/objects").iterdir():
+        os.utime(path, (1, 1))
+    # This releases all inputs of the job, and collects the store.
+    eventually(lambda: node("data", "rm", node.place.base / "removed").returncode == 0)
+    assert [each["name"] for each in json.loads(ok(node, "data", "--json"))["data"]] == [str(node.place.base / "kept")]
