@@ -15,9 +15,14 @@ gpl-data - show disk usage, and pin or remove cached job inputs
 Peers cache the files that jobs upload. Later jobs transfer only what changed, and prefer
 machines that already have their files.
 
-A peer keeps a job's inputs while the cluster has a record of the job; see *gpl-history*(1). It
-evicts other data after 30 days without use, and evicts the oldest while it holds more
+A peer keeps a job's inputs while the cluster has a record of the job; see *gpl-history*(1). The
+data sets and environments that *gpl data* lists stay after that, until the disk needs their
+room. The peer evicts other data after 30 days without use, and evicts the oldest while it holds more
 than 10 GiB.
+
+Files below 16 MiB and compressed files take twice their size while they are in use, because they
+are also unpacked. The unpacked copy is deleted a day after the start of its last job, or when that job ends
+if that is later.
 
 When its disk is nearly full, it deletes its caches, and then the unpinned inputs of ended
 jobs, oldest first. It keeps an input that no other reachable peer holds, unless

@@ -348,8 +348,9 @@ upload bytes+, forward for?+)
 	Response: chunks missing.
 	A request without chunks is refused, as by a full peer, unless _upload bytes_ would fit.
 	_Forward for_ is a job's requirement. Until the next commit, the peer may then upload
-	the chunks of large files to that job's likely second holder. _Upload bytes_ then
+	the chunks to that job's likely second holder. _Upload bytes_ then
 	applies only to that holder, which refuses unless it has that much space to spare.
+	From a peer, any _forward for_ means that the holder will probably run the job.
 
 *2 put chunks* (bundle, file+, index+)
 	Uploads up to 4096 chunks of at most 4 MiB in total. The bundle starts with one
@@ -363,12 +364,14 @@ upload bytes+, forward for?+)
 	in one piece. _File_ is any 32 bytes that the client uses for no other file.
 
 *3 put manifest* (piece)
-	Uploads the next bytes of the tree's manifest. There is no response.
+	Uploads the next bytes of the tree's manifest. There is no response. The manifest of a
+	large tree lists only pages of entries, which are chunks.
 
 *4 commit tree* ()
 	Completes the upload of a tree. The response is tree kept once the tree is
 	complete and durable, chunks missing, or refused. After chunks missing, the peer
-	keeps the manifest; upload the chunks and commit again. Otherwise the next message
+	keeps the manifest; upload the chunks and commit again. Missing pages are reported
+	before the content that they name. Otherwise the next message
 	starts a new tree. A committed tree is not garbage-collected while this connection
 	is open.
 
@@ -932,8 +935,9 @@ Output
 	output. One message carries at most 1 MiB.
 
 Downloads
-	A fetch of chunks or of a file waits while 40 MiB of responses to that connection are
-	being read or sent. Beyond 4,096 waiting requests, the response is again.
+	A fetch of chunks or of a file waits while 40 MiB of responses to that connection, or
+	64 MiB to all, are being read or sent. For a connection without any, the limit is 96 MiB. A connection that has stalled for 2 s does not count
+	towards the total. Beyond 4,096 waiting requests, the response is again.
 
 Input
 	At most 4 MiB may be in flight to an attempt. More is
