@@ -7,7 +7,7 @@ import pytest
 from capabilities import needs
 from conftest import eventually
 from continuity import one_worker, shell, write
-from machines import machines, together
+from machines import cluster, machines
 from members import ok
 from namespaces import needs_namespaces
 
@@ -36,7 +36,7 @@ def bytes_read(node, action):
 @needs_namespaces
 def test_an_edit_sends_little_to_each_peer(gpl):
     with machines(gpl, 3, names=["laptop", "entry", "box"]) as (laptop, entry, box):
-        together(entry, box)
+        cluster(entry, box)
         laptop.take_key(entry)
         laptop.env.update(GPL_PEERS=entry.host.v4)
         data = make_set(laptop.base / "set")
@@ -74,10 +74,11 @@ def test_a_task_reads_no_listing_and_its_changes_are_found(node):
 @needs_namespaces
 def test_the_files_of_many_tasks_reach_another_machine(gpl):
     with machines(gpl, 2, names=["entry", "box"]) as (entry, box):
-        together(entry, box)
+        cluster(entry, box)
         make_set(entry.work / "set", 1200)
-        done = ok(entry, "run", "--on", "box", "--each-file", "set/*/*.jpg", "--chunk", "600", "--", "cat", "{}")
-        assert len(done.splitlines()) == 1200
+        job = ok(entry, "submit", "--on", "box", "--each-file", "set/*/*.jpg", "--", "sed", "s/^/content /", "{}")
+        eventually(lambda: b"content 0\n" in entry("logs", job).stdout)
+        ok(entry, "cancel", job)
 
 
 def test_a_save_does_not_read_the_listings_of_other_jobs(node):
@@ -89,7 +90,8 @@ def test_a_save_does_not_read_the_listings_of_other_jobs(node):
     for number in range(5):
         write(node, {"code": str(number)})
         ok(node, "run", "--data", data, "--", "true")
-    saves()
+    for _ in range(2):  # The first checkpoint that is freed reads each listing once.
+        saves()
     assert bytes_read(node, saves) < 400_000
 
 

@@ -70,7 +70,8 @@ def test_a_large_library_is_stored_once(pair):
     (venv.site / "libcuda.bin").write_bytes(os.urandom(20 << 20))
     serve(laptop, box, venv)
     assert out_of(laptop("run", "--", "python", "-c", VERSION)) == "1"
-    assert int(box.command("du", "-sm", box.state, check=True).stdout.split()[0]) < 38
+    [stored], [unpacked] = (list(box.state.glob(path)) for path in ("**/objects/*.f/data", "**/unpacked/**/libcuda.bin"))
+    assert stored.samefile(unpacked)
 
 
 def test_scripts_work_the_project_is_the_jobs_own_and_nothing_can_be_installed(pair):
