@@ -71,6 +71,25 @@ def test_a_task_reads_no_listing_and_its_changes_are_found(node):
     assert int(listed) == COUNT - 1000
 
 
+def test_each_task_on_an_overlay_starts_fresh_and_only_changes_reach_the_peer(node):
+    data = make_set(node.place.base / "set")
+    script = """test -e set/0/image_0.jpg && test ! -e made || exit 1
+                case $GPL_TASK_ID in *5) echo $GPL_TASK_ID > made;; *7) rm set/0/image_0.jpg;; *9) echo text;; esac"""
+    job = node.submit("--data", data, "--array", "1-40", *shell(script))
+    ok(node, "wait", job)
+    ok(node, "get", job, "--into", "got")
+    assert sorted(int(path.read_text()) for path in (node.place.work / "got").rglob("made")) == [5, 15, 25, 35]
+    assert ok(node, "logs", job).count("text") == 4
+
+    def switches():
+        return sum(int(line.split()[1]) for status in pathlib.Path(f"/proc/{node.process.pid}/task").glob("*/status")
+                   if status.parent.name != str(node.process.pid)
+                   for line in status.read_text().splitlines() if line.startswith("voluntary"))
+    before = switches()
+    ok(node, "run", "--data", data, "--array", "1-500", "--", "true")
+    assert switches() - before < 400  # staging a task would wake a thread of the peer
+
+
 @needs_namespaces
 def test_the_files_of_many_tasks_reach_another_machine(gpl):
     with machines(gpl, 2, names=["entry", "box"]) as (entry, box):

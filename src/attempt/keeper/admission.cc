@@ -59,6 +59,7 @@ bool Admission::admit_next() {
 void Admission::admit_early() { admit_due(least_admitted, most_admitted); }
 
 void Admission::prepare_waiting() {
+  for (const wire::to_keeper::Staged& staged : std::exchange(self_staged_, {})) take_staged(staged);
   std::erase_if(unprepared_,
                 [this](const auto& each) { return prepare(each.first, *each.second); });
 }
@@ -193,6 +194,10 @@ bool Admission::prepare(const Fence& fence, const wire::to_keeper::Start& start)
 }
 
 void Admission::ask_for_files(const KeptAttempt& run) {
+  if (array_lower_ && array_lower_->first == run.order().fence.placing()) {
+    self_staged_.push_back({run.order().fence, "", false, array_lower_->second});
+    return deps_.site.stir();
+  }
   deps_.tell(wire::from_keeper::NeedsFiles{
       run.order().fence, run.order().job,
       deps_.site.loop.now() >= overlays_from_ &&
@@ -222,6 +227,7 @@ void Admission::take_staged(const wire::to_keeper::Staged& staged) {
   Status taken = has_files ? run->folder().take_staged(from) : success();
   if (taken.ok() && !staged.lower.empty() && !run->mount(staged.lower)) {
     overlays_from_ = deps_.site.loop.now() + overlays_again_after;
+    array_lower_.reset();
     if (has_files) taken = run->folder().drop_staged();
     if (taken.ok()) return ask_for_files(*run);
   }
@@ -230,6 +236,12 @@ void Admission::take_staged(const wire::to_keeper::Staged& staged) {
                                                             : *staged.tree);
   if (!taken.ok()) return fail(failure_of(taken.error()));
   if (!staged.remark->empty()) run->output().add_message(*staged.remark, deps_.site.loop.now());
+  const JobDescription& job = run->order().description;
+  if (!has_files && staged.tree->empty() && std::holds_alternative<Array>(job.shape) &&
+      !job.checkpoint && !job.spec.calls && run->mounts().isolation() == nullptr) {
+    array_lower_.emplace(staged.attempt.placing(), staged.lower);
+    deps_.copies.has_bare_overlay(staged.attempt);
+  }
   deps_.copies.staged(*run, staged.can_be_shared);
 }
 

@@ -3,6 +3,10 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
 
 #include "attempt/keeper/interpreters.h"
 #include "attempt/keeper/kept_attempt.h"
@@ -73,7 +77,10 @@ class Admission {
   Queued queued_;
   Queued in_slots_;  ///< queued jobs that were assigned ahead; HeldAttempts has them already
   std::map<Fence, std::shared_ptr<const wire::to_keeper::Start>> unprepared_;
-  Moment overlays_from_;  ///< no overlay is tried before this
+  /// The lower layer of the latest array. The peer keeps it while that assignment lasts.
+  std::optional<std::pair<PlacingName, std::string>> array_lower_;
+  std::vector<wire::to_keeper::Staged> self_staged_;  ///< with that layer, for the next step
+  Moment overlays_from_;                              ///< no overlay is tried before this
 };
 
 }  // namespace gpl::attempt

@@ -6,7 +6,9 @@
 #include <algorithm>
 #include <limits>
 #include <utility>
+
 #include "attempt/attempt_mounts.h"
+#include "gpl/posix/file_system.h"
 
 namespace gpl::attempt {
 namespace {
@@ -115,6 +117,10 @@ bool PrivateCopies::pass_on(Moment now, const KeptAttempt& run) {
   // It was ended before its turn, perhaps with files that were there already.
   if (const auto waiting = awaiting_.find(run.order().fence); waiting != awaiting_.end())
     return !waiting->second.watch;
+  // The directory gets a new `work`, because the old one may still be mounted.
+  if (const int folder = run.folder().descriptor(); bare_overlays_.erase(run.order().fence) > 0)
+    return posix::is_empty_private_folder(folder, "work") && run.folder().drop_staged().ok() &&
+           posix::remove_tree_at(folder, AttemptFolder::overlay_name).ok();
   auto watch = watches_.extract(run.order().fence);
   if (watch.empty() || !watch.mapped()->is_untouched()) return false;
   if (const auto& used = watch.mapped()->placeholders; used && !used->are_intact()) return false;
@@ -152,6 +158,7 @@ bool PrivateCopies::keep(Moment now, const AttemptFolder& folder, const ContentI
 void PrivateCopies::forget(const Fence& fence) {
   awaiting_.erase(fence);
   watches_.erase(fence);
+  bare_overlays_.erase(fence);
 }
 
 std::vector<std::string> PrivateCopies::drop_idle(std::optional<Moment> now) {

@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -39,6 +40,8 @@ class PrivateCopies {
   }
   /// The peer has made them: they are in the attempt's folder. Large ones are not for others.
   void staged(KeptAttempt& run, bool can_be_shared);
+  /// The attempt has an overlay with an empty upper layer. If that stays empty, it leaves nothing.
+  void has_bare_overlay(const Fence& fence) { bare_overlays_.insert(fence); }
   /// What was asked for is asked for again.
   void ask_again();
   /// Gives out what there is, and asks for what there is not. Whether it is to be called again
@@ -81,7 +84,8 @@ class PrivateCopies {
   std::function<void(const KeptAttempt&)> ask_;
   std::map<Fence, Awaiting> awaiting_;
   std::map<Fence, std::unique_ptr<CopyWatch>> watches_;  ///< of attempts that have begun
-  std::vector<Idle> idle_;                               ///< the latest last
+  std::set<Fence> bare_overlays_;
+  std::vector<Idle> idle_;  ///< the latest last
 };
 
 /// Fewer than `count` attempts of its placing come before it and are not over.
