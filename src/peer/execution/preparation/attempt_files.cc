@@ -42,8 +42,8 @@ void AttemptFiles::bring(const Fence& attempt, Bringing& bringing) {
       saved != nullptr && *saved->has_only_outputs &&
       std::ranges::any_of(saved->holders, [&](PeerId peer) { return deps_.mesh.is_up(peer); }))
     trees.push_back(saved->tree);
-  const bool is_short =
-      std::holds_alternative<Array>(job->description->shape) || job->description->spec.calls;
+  bringing.is_array = std::holds_alternative<Array>(job->description->shape);
+  const bool is_short = bringing.is_array || job->description->spec.calls;
   bringing.pin = deps_.trees.bring(
       *job, trees, bringing.failed_once,
       then(bringing_, attempt, [this, attempt, is_short](Bringing& here, const Status& brought) {
@@ -103,13 +103,17 @@ void AttemptFiles::stage(const Fence& attempt, const Bringing& bringing, bool is
   };
   std::optional<ContentId> base;
   if (!bringing.directory.empty()) base = bringing.shared != bringing.tree ? bringing.shared : "";
+  // With the usage, an idle tree is updated, which spares each task an upper layer. Finding it
+  // takes too long to repeat for every task.
+  const bool may_update = !is_short || (bringing.is_array && bringing.job != staged_job_);
   deps_.staging.prepare(attempt, bringing.tree, then(bringing_, attempt, staged), overlay,
-                        bringing.checkpoint, is_short ? std::nullopt : deps_.data.usage(),
+                        bringing.checkpoint, may_update ? deps_.data.usage() : std::nullopt,
                         bringing.directory, std::move(base));
 }
 
 void AttemptFiles::report(const Fence& attempt, const Staging::Files& files) {
   const Bringing brought = std::move(bringing_.extract(attempt).mapped());
+  if (brought.is_array) staged_job_ = brought.job;
   wire::to_keeper::Staged staged{attempt, {}, files.can_be_shared && !brought.own, files.lower};
   if (brought.own) {
     staged.tree = brought.tree;

@@ -59,6 +59,7 @@ class AttemptFiles {
     std::optional<std::uint64_t> pin;                    ///< that it comes under
     Staging::Overlay overlay = Staging::Overlay::never;  ///< the most that the keeper allows
     bool failed_once = false;
+    bool is_array = false;
     std::string checkpoint = {};  ///< its folder
     std::string directory = {};   ///< of its JobLayout
     // Only with `has_attempt_trees`:
@@ -80,6 +81,7 @@ class AttemptFiles {
 
   Dependencies deps_;
   std::map<Fence, Bringing> bringing_;
+  JobId staged_job_;  ///< the latest array for which a task was staged
   RetryQueue retries_{deps_.local.loop, [this](const Fence& attempt) { retry(attempt); }};
 };
 
