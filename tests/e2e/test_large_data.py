@@ -77,17 +77,18 @@ def test_each_task_on_an_overlay_starts_fresh_and_only_changes_reach_the_peer(no
                 case $GPL_TASK_ID in *5) echo $GPL_TASK_ID > made;; *7) rm set/0/image_0.jpg;; *9) echo text;; esac"""
     job = node.submit("--data", data, "--array", "1-40", *shell(script))
     ok(node, "wait", job)
-    ok(node, "get", job, "--per-task", "--into", "got")
-    assert sorted(int(path.read_text()) for path in (node.place.work / "got").rglob("made")) == [5, 15, 25, 35]
-    assert ok(node, "logs", job).count("text") == 4
 
     def switches():
         return sum(int(line.split()[1]) for status in pathlib.Path(f"/proc/{node.process.pid}/task").glob("*/status")
                    if status.parent.name != str(node.process.pid)
                    for line in status.read_text().splitlines() if line.startswith("voluntary"))
-    before = switches()  # The download has changed the job's directory, as an edit would.
-    ok(node, "run", "--data", data, "--array", "1-500", "--", "true")
-    assert switches() - before < 400  # staging a task would wake a thread of the peer
+    write(node, {"code": "edited"})
+    before = switches()
+    ok(node, "run", "--data", data, "--array", "1-300", "--", "true")
+    assert switches() - before < 3000  # Staging and collecting one task wake the peer's threads about 25 times.
+    ok(node, "get", job, "--per-task", "--into", "got")
+    assert sorted(int(path.read_text()) for path in (node.place.work / "got").rglob("made")) == [5, 15, 25, 35]
+    assert ok(node, "logs", job).count("text") == 4
 
 
 @needs_namespaces
