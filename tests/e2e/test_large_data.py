@@ -61,13 +61,15 @@ def test_a_task_reads_no_listing_and_its_changes_are_found(node):
         ok(node, "run", "--data", "set", "--array", "1-4", "--out", "", *shell("echo > result"))
     array()
     assert bytes_read(node, array) < 1_000_000
-    script = "echo new > set/3/image_3000.jpg; : >> set/9/image_9000.jpg; rm -r set/5 set/23/image_23999.jpg; echo > set/0/a"
+    script = """echo new > set/3/image_3000.jpg; : >> set/9/image_9000.jpg
+                rm -r set/5 set/23/image_23999.jpg; echo > set/0/a"""
     job = node.submit("--data", "set", *shell(script))
     ok(node, "wait", job)
     ok(node, "get", job, "--into", "got")
     got = node.place.work / "got"
-    assert sorted(str(path.relative_to(got)) for path in got.rglob("*") if path.is_file()) == ["set/0/a", "set/3/image_3000.jpg"]
-    listed = ok(node, "run", "--data", f"{job}:set=left", *shell("find left -type f | wc -l; ls left/5 2>/dev/null; true"))
+    files = sorted(str(path.relative_to(got)) for path in got.rglob("*") if path.is_file())
+    assert files == ["set/0/a", "set/3/image_3000.jpg"]
+    listed = ok(node, "run", "--data", f"{job}:set=left", *shell("test ! -e left/5 && find left -type f | wc -l"))
     assert int(listed) == COUNT - 1000
 
 

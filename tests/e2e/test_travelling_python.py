@@ -70,7 +70,8 @@ def test_a_large_library_is_stored_once(pair):
     (venv.site / "libcuda.bin").write_bytes(os.urandom(20 << 20))
     serve(laptop, box, venv)
     assert out_of(laptop("run", "--", "python", "-c", VERSION)) == "1"
-    [stored], [unpacked] = (list(box.state.glob(path)) for path in ("**/objects/*.f/data", "**/unpacked/**/libcuda.bin"))
+    [stored] = box.state.glob("**/objects/*.f/data")
+    [unpacked] = box.state.glob("**/unpacked/**/libcuda.bin")
     assert stored.samefile(unpacked)
 
 
