@@ -48,6 +48,8 @@ class AttemptFolders {
   std::optional<AttemptFolder> take_for_interpreter();
   void put_spare(AttemptFolder folder) { spares_.push_back(std::move(folder)); }
 
+  /// An unused name that is among the `leftovers`.
+  std::string next_discarded(const std::string& name) const;
   std::string path_of(const std::string& name) const { return path_ + "/" + name; }
   int descriptor() const { return folder_.get(); }
 
@@ -58,7 +60,6 @@ class AttemptFolders {
   /// Fails where something with content has the name.
   Result<AttemptFolder> make_at(const std::string& name);
   bool rename(AttemptFolder& folder, const std::string& name) const;
-  std::string next_discarded(const std::string& name) const;
 
   std::string path_;
   posix::Fd folder_;

@@ -59,7 +59,9 @@ bool Admission::admit_next() {
 void Admission::admit_early() { admit_due(least_admitted, most_admitted); }
 
 void Admission::prepare_waiting() {
+  const Moment until = array_lower_until_;  // Only the peer's responses renew it.
   for (const wire::to_keeper::Staged& staged : std::exchange(self_staged_, {})) take_staged(staged);
+  array_lower_until_ = until;
   std::erase_if(unprepared_,
                 [this](const auto& each) { return prepare(each.first, *each.second); });
 }
@@ -194,7 +196,8 @@ bool Admission::prepare(const Fence& fence, const wire::to_keeper::Start& start)
 }
 
 void Admission::ask_for_files(const KeptAttempt& run) {
-  if (array_lower_ && array_lower_->first == run.order().fence.placing()) {
+  if (array_lower_ && deps_.site.loop.now() < array_lower_until_ &&
+      array_lower_->first == run.order().fence.placing()) {
     self_staged_.push_back({run.order().fence, "", false, array_lower_->second});
     return deps_.site.stir();
   }
@@ -240,6 +243,7 @@ void Admission::take_staged(const wire::to_keeper::Staged& staged) {
   if (!has_files && staged.tree->empty() && std::holds_alternative<Array>(job.shape) &&
       !job.checkpoint && !job.spec.calls && run->mounts().isolation() == nullptr) {
     array_lower_.emplace(staged.attempt.placing(), staged.lower);
+    array_lower_until_ = deps_.site.loop.now() + seconds(1);
     deps_.copies.has_bare_overlay(staged.attempt);
   }
   deps_.copies.staged(*run, staged.can_be_shared);

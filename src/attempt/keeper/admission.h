@@ -79,6 +79,7 @@ class Admission {
   std::map<Fence, std::shared_ptr<const wire::to_keeper::Start>> unprepared_;
   /// The lower layer of the latest array. The peer keeps it while that assignment lasts.
   std::optional<std::pair<PlacingName, std::string>> array_lower_;
+  Moment array_lower_until_;  ///< then the peer is asked again, in case it has found damage
   std::vector<wire::to_keeper::Staged> self_staged_;  ///< with that layer, for the next step
   Moment overlays_from_;                              ///< no overlay is tried before this
 };

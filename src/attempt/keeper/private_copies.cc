@@ -4,11 +4,12 @@
 #include <sys/statvfs.h>
 
 #include <algorithm>
+#include <cstdio>
 #include <limits>
 #include <utility>
 
 #include "attempt/attempt_mounts.h"
-#include "gpl/posix/file_system.h"
+#include "gpl/posix/file.h"
 
 namespace gpl::attempt {
 namespace {
@@ -117,10 +118,7 @@ bool PrivateCopies::pass_on(Moment now, const KeptAttempt& run) {
   // It was ended before its turn, perhaps with files that were there already.
   if (const auto waiting = awaiting_.find(run.order().fence); waiting != awaiting_.end())
     return !waiting->second.watch;
-  // The directory gets a new `work`, because the old one may still be mounted.
-  if (const int folder = run.folder().descriptor(); bare_overlays_.erase(run.order().fence) > 0)
-    return posix::is_empty_private_folder(folder, "work") && run.folder().drop_staged().ok() &&
-           posix::remove_tree_at(folder, AttemptFolder::overlay_name).ok();
+  if (bare_overlays_.erase(run.order().fence) > 0) return set_overlay_aside(run.folder());
   auto watch = watches_.extract(run.order().fence);
   if (watch.empty() || !watch.mapped()->is_untouched()) return false;
   if (const auto& used = watch.mapped()->placeholders; used && !used->are_intact()) return false;
@@ -130,6 +128,19 @@ bool PrivateCopies::pass_on(Moment now, const KeptAttempt& run) {
   if (!run.folder().give_work(attempts_.at(next->first)->folder())) return false;
   begin(next, std::move(watch.mapped()));
   return true;
+}
+
+/// Removing `work` here would detach its mount, and the keeper would wait for the overlay's sync.
+bool PrivateCopies::set_overlay_aside(const AttemptFolder& folder) {
+  const int at = folder.descriptor();
+  const std::string scratch = AttemptFolder::overlay_name;
+  std::string gone = folders_.next_discarded(folder.name() + "-" + scratch);
+  if (!posix::is_empty_private_folder(at, "work") ||
+      ::renameat(at, "work", at, (scratch + "/upper").c_str()) != 0 ||
+      ::renameat(at, scratch.c_str(), folders_.descriptor(), gone.c_str()) != 0)
+    return false;
+  spent_.push_back(std::move(gone));
+  return folder.drop_staged().ok();
 }
 
 bool PrivateCopies::take_back(Moment now, const AttemptFolder& folder, const ContentId& tree) {
@@ -163,6 +174,7 @@ void PrivateCopies::forget(const Fence& fence) {
 
 std::vector<std::string> PrivateCopies::drop_idle(std::optional<Moment> now) {
   std::vector<std::string> paths;
+  for (const std::string& name : std::exchange(spent_, {})) paths.push_back(folders_.path_of(name));
   std::erase_if(idle_, [&](Idle& idle) {
     if (now && *now < idle.until) return false;
     paths.push_back(idle.holder.path());

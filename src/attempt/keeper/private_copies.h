@@ -73,6 +73,8 @@ class PrivateCopies {
     Moment until;
   };
 
+  /// Returns false if the upper layer is not empty.
+  bool set_overlay_aside(const AttemptFolder& folder);
   bool give_idle(Awaiting& awaiting, const KeptAttempt& run);
   void begin(Waiting waiting, std::unique_ptr<CopyWatch> watch);
   Waiting next_for(const KeptAttempt& run);
@@ -85,7 +87,8 @@ class PrivateCopies {
   std::map<Fence, Awaiting> awaiting_;
   std::map<Fence, std::unique_ptr<CopyWatch>> watches_;  ///< of attempts that have begun
   std::set<Fence> bare_overlays_;
-  std::vector<Idle> idle_;  ///< the latest last
+  std::vector<std::string> spent_;  ///< the names of overlays that were set aside
+  std::vector<Idle> idle_;          ///< the latest last
 };
 
 /// Fewer than `count` attempts of its placing come before it and are not over.
