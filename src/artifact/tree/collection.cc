@@ -171,7 +171,9 @@ class Collection {
 
   /// Whether no manifest in the store names the chunk. False if they cannot all be read.
   bool is_orphan(const Digest& chunk) {
-    if (!listed_) listed_ = read_listed_chunks();
+    if (!listed_)
+      listed_ =
+          folders_.references->lacks_page() ? Error{Code::not_found, ""} : read_listed_chunks();
     return listed_->ok() && !listed_->value().contains(chunk);
   }
 

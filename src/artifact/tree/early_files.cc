@@ -28,7 +28,7 @@ std::shared_ptr<const posix::Fd> EarlyFiles::current() {
   return current_;
 }
 
-void EarlyFiles::put(const Chunk& chunk) {
+void EarlyFiles::put(const Chunk& chunk, bool is_awaited) {
   if (chunk.bytes().size() == chunk_size_bytes) return;
   std::unique_lock lock(mutex_);
   if (!current_) {
@@ -37,8 +37,9 @@ void EarlyFiles::put(const Chunk& chunk) {
     for (const char digit : std::string_view("0123456789abcdef"))
       (void)posix::make_folders(path + "/" + digit, 0700);
     current_ = std::make_shared<posix::Fd>(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+    created_at_ = posix::awake_clock();
   }
-  put_at_ = posix::awake_clock();
+  if (is_awaited) active_until_ = posix::awake_clock() + seconds(60);
   const auto root = current_;
   lock.unlock();
   const std::string path = early_path(chunk.id(), chunk.bytes().size());
@@ -65,17 +66,13 @@ bool EarlyFiles::take(const TreeEntry& entry, int parent, const std::string& nam
   return false;
 }
 
-bool EarlyFiles::is_active() {
-  const std::lock_guard lock(mutex_);
-  return current_ && posix::awake_clock() - put_at_ < seconds(60);
-}
+bool EarlyFiles::is_active() const { return posix::awake_clock() < active_until_.load(); }
 
 void EarlyFiles::sweep(bool all) {
   const Result<posix::Fd> above = posix::open_folder(directory_);
   if (!above.ok()) return;
-  const bool drops_current = all || !is_active();
   std::unique_lock lock(mutex_);
-  if (drops_current) current_.reset();
+  if (all || !is_active() || posix::awake_clock() - created_at_ > seconds(3600)) current_.reset();
   std::vector<std::string> names = posix::names_in(above.value().get()).value_or({});
   if (current_) std::erase(names, name_);
   lock.unlock();

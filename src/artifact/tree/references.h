@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <mutex>
@@ -39,6 +40,8 @@ class References {
   /// Whether a pin needs the object.
   bool has(const Digest& id) const;
   bool has_listing(const Listing& listing) const { return listings_.contains(listing); }
+  /// Whether a pinned tree lacks a page, so that some of its chunks are not counted.
+  bool lacks_page() const { return std::ranges::any_of(unread_, &Listing::is_page); }
 
   std::mutex mutex;
 

@@ -175,7 +175,7 @@ Result<std::string> UnpackedTrees::unpack(const Digest& tree, const Form& form,
   };
   if (misses > 0 && !is_checked())
     checked.is_intact = [&, stored = store_.tree(tree)](const std::string& root) {
-      if (form.finish) checked_ = {path, misses};
+      if (form.finish && stored.ok()) checked_ = {path, misses};
       return (!form.is_intact || form.is_intact(root)) &&
              (!stored.ok() || !has_damaged_link(root, stored.value()));
     };

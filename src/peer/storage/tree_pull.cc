@@ -114,7 +114,7 @@ struct TreePull::Store {
 
   Status put(const artifact::Chunk& chunk, const std::optional<artifact::FilePosition>& position) {
     (void)chunk.sum();  // outside the lock
-    if (unpacks_early && !position) chunks.early_files().put(chunk);
+    if (unpacks_early && !position) chunks.early_files().put(chunk, is_awaited);
     const std::lock_guard lock(mutex);
     if (status.ok() && !intake) {
       Result<artifact::Intake> begun = chunks.intake();
@@ -137,7 +137,8 @@ struct TreePull::Store {
   }
 
   const artifact::ChunkStore& chunks;
-  bool unpacks_early = false;  ///< set before the first `put`
+  bool unpacks_early = false;  ///< set before the first `put`, like the next
+  bool is_awaited = false;
   std::mutex mutex;
   std::optional<artifact::Intake> intake;
   bool has_uncommitted = false;
@@ -214,6 +215,7 @@ void TreePull::planned(PullPlan parts) {
     return end(Error{Code::io, "the disk has no space to spare"});
   if (site_.lacks_room)
     if (auto full = site_.lacks_room(transfer_.all_bytes)) return end(std::move(*full));
+  store_->is_awaited = will_unpack_;
   // The first copy of a job's files may be the rest of a forwarded upload.
   store_->unpacks_early = transfer_.all_bytes >= min_early_unpack_bytes && site_.has_spare_room &&
                           (will_unpack_ || site_.store.early_files().is_active()) &&

@@ -42,7 +42,8 @@ void AttemptFiles::bring(const Fence& attempt, Bringing& bringing) {
       saved != nullptr && *saved->has_only_outputs &&
       std::ranges::any_of(saved->holders, [&](PeerId peer) { return deps_.mesh.is_up(peer); }))
     trees.push_back(saved->tree);
-  bringing.is_array = std::holds_alternative<Array>(job->description->shape);
+  bringing.is_array =
+      std::holds_alternative<Array>(job->description->shape) && !job->description->spec.calls;
   const bool is_short = bringing.is_array || job->description->spec.calls;
   bringing.pin = deps_.trees.bring(
       *job, trees, bringing.failed_once,
