@@ -126,3 +126,13 @@ def test_a_data_set_that_no_job_holds_outlasts_the_age_limit(node):
     # This releases all inputs of the job, and collects the store.
     eventually(lambda: node("data", "rm", node.place.base / "removed").returncode == 0)
     assert [each["name"] for each in json.loads(ok(node, "data", "--json"))["data"]] == [str(node.place.base / "kept")]
+
+
+def test_forgetting_everything_deletes_the_inputs_from_other_jobs(node):
+    write(node, {"code": "text"})
+    producer = node.submit(*shell("mkdir out; echo $((6 * 7))-marker > out/file"))
+    ok(node, "run", "--data", f"{producer}:out", "--", "true")
+    objects = node.state() / "store/objects"
+    assert any(b"42-marker" in path.read_bytes() for path in objects.iterdir())
+    ok(node, "forget", "--everything", "all")
+    eventually(lambda: node.place.command("grep", "-rq", "42-marker", objects).returncode == 1)

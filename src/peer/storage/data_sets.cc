@@ -264,17 +264,18 @@ void DataSets::collect(Need need, std::function<void()> done, std::vector<Conten
     // This also keeps what has come of those that are not whole yet.
     std::set<artifact::Digest> kept = need == Need::tidy ? std::set<artifact::Digest>() : in_use;
     for (const wire::HeldData& each : held)
-      if (need == Need::limits && stays_while_there_is_room(each.set) &&
+      if ((need == Need::erasure ||
+           (need == Need::limits && stays_while_there_is_room(each.set))) &&
           !std::ranges::contains(unwanted, each.set.tree))
         kept.insert(id_of_tree(each.set.tree));
     for (const artifact::Digest& tree : kept)
       (void)store.pin({tree, "client-0"}, posix::Durability::none);
     if (need == Need::unwanted) (void)store.free(ids);
     if (need > Need::unwanted)
-      (void)store.collect(need == Need::room ? artifact::StoreLimits{} : store_limits,
+      (void)store.collect(need >= Need::erasure ? artifact::StoreLimits{} : store_limits,
                           posix::wall_clock(), ids);
     for (const artifact::Digest& tree : kept) (void)store.unpin({tree, "client-0"});
-    store.early_files().sweep(need == Need::room || (need == Need::limits && !ids.empty()));
+    store.early_files().sweep(need >= Need::erasure || (need == Need::limits && !ids.empty()));
     unpacked.sweep(since, [&](const artifact::Digest& tree, std::size_t newer, Duration idle) {
       return !in_use.contains(tree) &&
              (need == Need::room || newer >= most_unpacked || idle >= max_unpacked_idle ||

@@ -68,6 +68,7 @@ class DataSets {
     tidy,      ///< unpacked trees beyond the last few
     unwanted,  ///< and what only the unwanted trees have
     limits,    ///< and what is over the store's limits, except for listed data and environments
+    erasure,   ///< and all other unlisted content that no pin needs, such as inputs from other jobs
     room,      ///< all that is here only in case it is wanted again
   };
   /// Removes what nobody needs; `done` may be empty.

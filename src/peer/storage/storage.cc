@@ -65,7 +65,7 @@ Storage::Storage(const LocalPeer& local, Cluster& cluster, const auth::KeyPair& 
               .collect =
                   [this](std::vector<ContentId> unwanted, bool is_thorough,
                          std::function<void()> done) {
-                    data_.collect(is_thorough ? DataSets::Need::limits : DataSets::Need::unwanted,
+                    data_.collect(is_thorough ? DataSets::Need::erasure : DataSets::Need::unwanted,
                                   std::move(done), std::move(unwanted));
                   }},
              cluster.events()),
