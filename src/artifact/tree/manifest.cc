@@ -123,9 +123,10 @@ class TreeReader {
 
   /// Null, or what is wrong.
   const char* read(TreeEntry& entry) {
-    entry.type = EntryType{number<std::uint8_t>()};
-    if (entry.type < EntryType::file || entry.type > EntryType::symlink)
+    const auto type = number<std::uint8_t>();
+    if (type < std::to_underlying(EntryType::file) || type > std::to_underlying(EntryType::symlink))
       return "an entry has an unknown type";
+    entry.type = EntryType{type};
     entry.path = text();
     switch (entry.type) {
       case EntryType::file:

@@ -67,7 +67,8 @@ void ManifestFetch::request_pages() {
   wire::FetchChunks fetch;
   std::uint64_t bytes = 0;
   for (const artifact::PageRef& page : lacking_) {
-    if (!artifact::Bundle::holds(fetch.chunks.size() + 1, bytes += page.size_bytes)) break;
+    bytes += page.size_bytes;
+    if (!artifact::Bundle::holds(fetch.chunks.size() + 1, bytes)) break;
     fetch.chunks.emplace_back(page.id.bytes());
   }
   request(std::move(fetch), &ManifestFetch::receive_pages);
