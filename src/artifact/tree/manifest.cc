@@ -64,7 +64,7 @@ std::string_view parent_of(std::string_view path) {
 /// Looks at a tree's entries one after the other.
 class TreeCheck {
  public:
-  /// What is wrong with the next entry, those before being fine; else null.
+  /// Returns the problem with the next entry, or null. Requires that the earlier ones were valid.
   const char* wrong_with(const TreeEntry& entry) {
     if (const char* wrong = wrong_with_path(entry.path)) return wrong;
     if (previous_ >= entry.path) return "the paths are out of order or contain a duplicate";

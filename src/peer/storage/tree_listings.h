@@ -24,7 +24,7 @@ struct TreeListing {
   bool can_be_shared = true;
 };
 
-/// What a task needs to know of a tree that it mounts.
+/// The summary of a tree, with which a task can mount it without decoding its entries.
 struct TreeOutline {
   std::vector<artifact::PageRef> pages;  ///< none if it is flat
   bool can_be_shared = true;
