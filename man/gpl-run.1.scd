@@ -1426,8 +1426,8 @@ OMP_NUM_THREADS
 	Python functions count as tasks of a large array. It is not set for a single task.
 
 TMPDIR
-	An empty private directory with mode 0700, which is removed when the job ends. One
-	that stayed empty may be reused for the next job.
+	An empty private directory with mode 0700, which is removed in the background when
+	the job ends. One that stayed empty may be reused for the next job.
 
 PYTHONUNBUFFERED
 	Set to 1.

@@ -5,7 +5,7 @@ import socket
 
 import pytest
 from capabilities import needs
-from conftest import IS_PORTABLE, PATH, lines
+from conftest import IS_PORTABLE, PATH, eventually, lines
 
 ALWAYS = {"PATH", "HOME", "USER", "SHELL", "TMPDIR", "PYTHONUNBUFFERED", "GPL_JOB_ID",
           "GPL_TASK_ID", "GPL_ATTEMPT", "GPL_PEER", "GPL_PEERS", "GPL_XDG_CONFIG_HOME", "GPL_XDG_STATE_HOME",
@@ -123,7 +123,8 @@ def test_the_temporary_folder_is_private_and_removed(run):
                'echo x >"$TMPDIR/file"; mktemp')
     folder, mode, made = lines(done.stdout)
     assert folder.startswith(f"{run.tmp}/") and mode == "700" and made.startswith(folder + "/")
-    assert done.stderr == b"" and not os.path.exists(folder)
+    assert done.stderr == b""
+    eventually(lambda: not os.path.exists(folder), what="the removal of TMPDIR")
 
 
 def test_every_job_has_a_temporary_folder_of_its_own(run):

@@ -1,7 +1,7 @@
 """Many runs at the same time."""
 import os
 
-from conftest import lines
+from conftest import eventually, lines
 from processes import besides_queue, zombies
 
 RUNS = 200
@@ -24,8 +24,8 @@ def test_200_runs_at_once_get_each_its_own_code_output_and_number(run):
     assert said == {""}
     assert besides_queue() == []
     # Every guard and process of a job was waited for; none was left to whoever inherits orphans.
-    assert [process for process in zombies() if process.pid not in before] == []
-    assert list(run.tmp.iterdir()) == []
+    eventually(lambda: all(process.pid in before for process in zombies()), what="that no zombie is left")
+    eventually(lambda: os.listdir(run.tmp) == [], what="the removal of every TMPDIR")
 
 
 def test_parallel_runs_bring_their_results_into_one_folder(run):
@@ -45,4 +45,4 @@ def test_runs_of_two_users_do_not_meet(run):
                          env={"XDG_STATE_HOME": str(run.state / name)}) for name in "ab")
     assert lines(first.stdout)[0].split()[0] == lines(second.stdout)[0].split()[0] == "1"
     assert first.stdout != second.stdout
-    assert os.listdir(run.tmp) == []
+    eventually(lambda: os.listdir(run.tmp) == [], what="the removal of both TMPDIRs")

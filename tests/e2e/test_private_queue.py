@@ -12,7 +12,7 @@ import time
 
 import pytest
 from capabilities import missing, needs
-from conftest import IS_PORTABLE, TIME_SCALE, eventually, worker_cpus
+from conftest import IS_PORTABLE, TIME_SCALE, eventually, walk, worker_cpus
 from empty_servers import provide
 from fake_gpus import FakeGpus
 from machines import machines
@@ -60,7 +60,11 @@ def test_an_array_starts_a_queue_without_a_port_or_a_key(run):
     assert f"pid={peer_of(run)}," not in subprocess.check_output(["ss", "-Hlntup"], text=True)
     assert IS_PORTABLE or pathlib.Path(f"/proc/{peer_of(run)}/comm").read_text() == "gpl-queue\n"
     assert not (run.config / "gpl/cluster.key").exists()
-    assert sum(path.lstat().st_blocks * 512 for path in run.state.rglob("*")) < 2_000_000
+    blocks = 0
+    for path in walk(run.state):
+        with contextlib.suppress(FileNotFoundError):  # The keeper may still be removing the attempt's directory.
+            blocks += path.lstat().st_blocks
+    assert blocks * 512 < 2_000_000
     assert run("submit", "--", "true").stderr == b""
 
 

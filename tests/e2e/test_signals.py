@@ -248,4 +248,4 @@ def test_the_job_of_a_gpl_that_is_killed_in_its_staging_never_starts(slow_to_sta
     job.communicate()
     os.kill(peer, signal.SIGCONT)
     assert run("wait", "last").returncode != 0 and not (run.base / "ran").exists()
-    assert list(run.tmp.iterdir()) == []
+    eventually(lambda: list(run.tmp.iterdir()) == [], what="the removal of TMPDIR")
