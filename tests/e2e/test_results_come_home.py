@@ -111,6 +111,21 @@ def test_get_deletes_only_in_the_submitted_directory(run):
     assert sorted(os.listdir(run.home / "copy")) == ["new", "old"] and contents(run) == {"new": "1"}
 
 
+def test_a_private_directory_stays_private(anywhere):
+    sh(anywhere, "umask 22; mkdir -p open/keys/inner; mkdir -m 750 empty; chmod 700 open/keys; touch open/keys/inner/a")
+    modes = [(anywhere.work / path).stat().st_mode & 0o077 for path in ("open", "open/keys", "empty")]
+    assert modes[0] != 0 and modes[1] == 0 and modes[2] & 0o007 == 0
+    ok(anywhere, "get", "last", "open", "--into", "got")
+    assert (anywhere.work / "got/open/keys").stat().st_mode & 0o777 == 0o700
+    assert (anywhere.work / "got/open/keys/inner/a").exists()
+
+
+def test_an_input_from_another_job_has_its_empty_directories(anywhere):
+    job = ok(anywhere, "submit", "--", "sh", "-c", "mkdir -p out/empty/too; mkdir -m 700 out/keys").strip()
+    script = "test -d in/empty/too && stat -c %a in/keys"
+    assert ok(anywhere, "run", "--data", f"{job}:out=in", "--", "sh", "-c", script).strip() == "700"
+
+
 def test_directories_keep_their_times_and_empty_ones_come_too(anywhere):
     sh(anywhere, "mkdir -p a/empty __pycache__; touch a/file; touch -d @1000 a; touch -d @2000 a/empty", "--out", "a")
     sh(anywhere, "mkdir alone __pycache__")

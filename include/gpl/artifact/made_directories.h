@@ -15,7 +15,8 @@ namespace gpl::artifact {
 Status record_made_directories(int attempt, const std::string& work, const std::string& directory,
                                const std::vector<std::string>& folders);
 
-/// Returns their stored paths and modification times. A damaged record counts as empty.
+/// Returns their stored paths, modification times and modes. A mode of 0 is unknown. A damaged
+/// record counts as empty.
 std::vector<Entry> read_made_directories(int attempt);
 
 }  // namespace gpl::artifact

@@ -24,6 +24,7 @@ class TreeChanges {
               bool deletes);
 
   /// Before the download: deletes each file that the job replaced by a directory, and the reverse.
+  /// Creates the private directories, so that other users never see their files.
   void make_way(const std::vector<artifact::Entry>& wanted);
   /// After a download that has written `done`. Unless it `is_whole`, nothing is deleted, because a
   /// renamed file may still be missing. Returns false after an error, which it prints.
@@ -36,6 +37,9 @@ class TreeChanges {
   struct Deletion;
   void remove(const std::vector<artifact::Entry>& paths, bool are_obstacles);
   void remove_below(Deletion& deletion, const std::string& path);
+  /// Returns the job's new directories that are selected or hold one of `files`, parents first.
+  std::vector<artifact::Entry> directories_for(const std::vector<artifact::Entry>& files) const;
+  void make_private_directories(const std::vector<artifact::Entry>& files);
   void make_directories(const std::vector<artifact::Entry>& done);
 
   JobFiles& files_;

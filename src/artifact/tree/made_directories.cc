@@ -24,7 +24,9 @@ Status record_made_directories(int attempt, const std::string& work, const std::
     if (names.ends_with("/__pycache__/") || names.contains("/.git/")) continue;
     const std::string placed = work + "/" + placed_path(directory, path).value_or(path);
     if (struct stat status{}; ::lstat(placed.c_str(), &status) == 0)
-      record.add(std::to_string(posix::mtime_ns(status)), path);
+      record.add(
+          std::to_string(posix::mtime_ns(status)) + ":" + std::to_string(status.st_mode & 0777U),
+          path);
   }
   if (record.pairs().empty() || ::faccessat(attempt, made_directories_name, F_OK, 0) == 0)
     return success();
@@ -36,11 +38,14 @@ std::vector<Entry> read_made_directories(int attempt) {
       posix::read_file_at(attempt, made_directories_name, max_manifest_bytes).value_or("");
   const posix::Record record = posix::Record::decode(bytes).value_or({});
   std::vector<Entry> directories;
-  for (const auto& [mtime_ns, path] : record.pairs()) {
+  for (const auto& [key, path] : record.pairs()) {
+    const std::vector<std::string_view> fields = split(key, ':');
+    if (fields.empty()) continue;
     Entry& entry = directories.emplace_back();
     entry.path = path;
     entry.type = EntryType::directory;
-    entry.mtime_ns = number_in<std::int64_t>(mtime_ns).value_or(0);
+    entry.mtime_ns = number_in<std::int64_t>(fields[0]).value_or(0);
+    if (fields.size() > 1) entry.mode = number_in<std::uint32_t>(fields[1]).value_or(0);
   }
   return directories;
 }

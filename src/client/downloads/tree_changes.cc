@@ -1,6 +1,7 @@
 #include "gpl/client/tree_changes.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -44,7 +45,7 @@ TreeChanges::TreeChanges(JobFiles& files, std::string target, artifact::Sparing 
                })) {}
 
 void TreeChanges::make_way(const std::vector<artifact::Entry>& wanted) {
-  if (!deletes_) return;
+  if (!deletes_) return make_private_directories(wanted);
   std::set<std::string> directories;
   std::vector<artifact::Entry> obstacles;
   struct stat status = {};
@@ -59,6 +60,7 @@ void TreeChanges::make_way(const std::vector<artifact::Entry>& wanted) {
     if (::lstat((target_ + "/" + path).c_str(), &status) == 0 && S_ISREG(status.st_mode))
       obstacles.push_back(entry_at(path));
   remove(obstacles, true);
+  make_private_directories(wanted);
 }
 
 bool TreeChanges::finish(const std::vector<artifact::Entry>& done, bool is_whole,
@@ -131,23 +133,58 @@ void TreeChanges::remove_below(Deletion& deletion, const std::string& path) {
     errors_.push_back(posix::io_error("cannot delete " + relative).message);
 }
 
-void TreeChanges::make_directories(const std::vector<artifact::Entry>& done) {
-  if (files_.made_directories().empty()) return;
-  std::set<std::string_view> parents;
-  for (const artifact::Entry& file : done)
-    for (std::string_view above = ancestor_of(file.path, 1);
-         !above.empty() && parents.insert(above).second;)
-      above = ancestor_of(above, 1);
+std::vector<artifact::Entry> TreeChanges::directories_for(
+    const std::vector<artifact::Entry>& files) const {
+  if (files_.made_directories().empty()) return {};
+  std::set<std::string, std::less<>> wanted;
+  const auto add = [&](std::string_view path) {
+    for (; !path.empty() && !wanted.contains(path); path = ancestor_of(path, 1))
+      wanted.emplace(path);
+  };
+  for (const artifact::Entry& file : files) add(ancestor_of(file.path, 1));
   const artifact::UnnamedEnvironments environments(files_.entries(), sparing_.links.own_patterns);
+  for (const wire::ResultFile& directory : files_.made_directories())
+    if (const std::string path = relative_path(directory.path);
+        selects_(path) && !environments.contains(path + "/"))
+      add(directory.local_path());
   std::vector<artifact::Entry> directories;
   for (const wire::ResultFile& directory : files_.made_directories()) {
-    const std::string path = relative_path(directory.path);
-    if (parents.contains(directory.local_path()) ||
-        (selects_(path) && !environments.contains(path + "/")))
-      directories.push_back(entry_at(directory.local_path(), directory.mtime_ns));
+    if (wanted.contains(directory.local_path()))
+      directories.emplace_back(entry_at(directory.local_path(), directory.mtime_ns)).mode =
+          directory.mode;
   }
+  std::ranges::sort(directories, {}, &artifact::Entry::path);
+  return directories;
+}
+
+/// A directory that exists keeps its mode. The later steps report any error.
+void TreeChanges::make_private_directories(const std::vector<artifact::Entry>& files) {
+  std::vector<artifact::Entry> directories = directories_for(files);
+  std::erase_if(directories, [](const artifact::Entry& directory) {
+    return directory.mode == 0 || (directory.mode & 0055U) == 0055U;
+  });
+  if (directories.empty()) return;
+  const auto create = [](const artifact::DeliveryLevel& part) {
+    LocalPaths paths(part.target, part.sparing);
+    for (const artifact::Entry& entry : part.entries) {
+      if (!lies_in_a_folder(entry.path) || !paths.allows(entry.path + "/")) continue;
+      const std::string path = part.target + "/" + entry.path;
+      const auto make = [&] { return ::mkdir(path.c_str(), (entry.mode & 0777U) | 0700U) == 0; };
+      if (!make() && errno == ENOENT &&
+          posix::make_folders(path.substr(0, path.rfind('/')), 0777).ok())
+        make();
+    }
+    return artifact::Delivered();
+  };
+  (void)artifact::deliver_by_level(directories, target_, sparing_, create);
+}
+
+void TreeChanges::make_directories(const std::vector<artifact::Entry>& done) {
+  if (files_.made_directories().empty()) return;
+  make_private_directories(done);
+  std::vector<artifact::Entry> directories = directories_for(done);
   // Creating a directory changes the time of its parent.
-  std::ranges::sort(directories, std::greater<>(), &artifact::Entry::path);
+  std::ranges::reverse(directories);
   const auto create = [&](const artifact::DeliveryLevel& part) {
     LocalPaths paths(part.target, part.sparing);
     std::set<std::string_view> present;  // checking each level of a deep path takes cubic time

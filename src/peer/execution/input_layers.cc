@@ -75,8 +75,11 @@ class LayerStack {
     // A grid's source has no directory for each task.
     const JobInput part{layer.job, layer.path, layer.name,
                         layer.is_source ? TaskRange{} : layer.tasks};
-    Result<SelectedInput> selected = select_input(part, listed.job, counted_results(listed, is_top),
-                                                  !is_top || !entries_.empty());
+    const wire::Results results = counted_results(listed, is_top);
+    add_directories(listed, has_task_directories(listed) ? layer.path
+                                                         : follow_links(layer.path, results.files));
+    Result<SelectedInput> selected =
+        select_input(part, listed.job, results, !is_top || !entries_.empty());
     if (!selected.ok()) return selected.error();
     for (const artifact::TreeEntry& entry : selected.value().entries) {
       place_entry(entries_, entry);
@@ -155,6 +158,17 @@ class LayerStack {
           place_entry(entries_, entry);
         }
       }
+  }
+
+  void add_directories(const ListedLayer& listed, const std::string& root) {
+    for (const auto& [key, directory] : listed.listing->directories) {
+      if (!is_at_or_below(directory.path, root) || !counts_file(listed, directory)) continue;
+      artifact::TreeEntry entry =
+          tree_entry_of(directory, name_for(listed, array_task_of(directory.task)) +
+                                       directory.path.substr(root.size()));
+      entry.mode = entry.mode == 0 ? 0755 : entry.mode | 0700U;
+      place_entry(entries_, entry);
+    }
   }
 
   void remove_deleted(const ListedLayer& listed) {

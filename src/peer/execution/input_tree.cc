@@ -23,30 +23,6 @@ using FilesByPath = std::map<std::string, const wire::ResultFile*>;
 
 constexpr int max_input_links = 8;
 
-/// The path that `path` leads to through links among the output files, or else `path` itself.
-std::string follow_links(const std::string& path, const std::vector<wire::ResultFile>& files) {
-  std::string current = path;
-  for (int hops = 0; hops < max_input_links; ++hops) {
-    const auto found = std::ranges::find_if(
-        files, [&](const wire::ResultFile& file) { return is_at_or_below(file.path, current); });
-    if (found == files.end()) break;
-    if (found->path != current || !found->is_link || !*found->stored) return current;
-    const std::string& target = (*found->stored)->content;
-    // Tasks whose links disagree are reported by the caller.
-    const auto disagrees = [&](const wire::ResultFile& file) {
-      return file.path == current && (!*file.stored || (*file.stored)->content != target);
-    };
-    if (std::ranges::any_of(files, disagrees)) return current;
-    current = (std::filesystem::path(relative_path(current)).parent_path() / target)
-                  .lexically_normal()
-                  .string();
-    current = stored_path(current);
-    if (current.ends_with('/')) current.pop_back();
-    if (!lies_in_a_folder(current)) break;
-  }
-  return path;
-}
-
 bool have_same_content(const wire::ResultFile& one, const wire::ResultFile& other) {
   if (one.is_folder || other.is_folder) return one.is_folder == other.is_folder;
   return one.is_link == other.is_link && (*one.stored)->content == (*other.stored)->content;
@@ -183,6 +159,29 @@ Result<SelectedInput> select_grid_input(const JobInput& input, const JobRecord& 
 }
 
 }  // namespace
+
+std::string follow_links(const std::string& path, const std::vector<wire::ResultFile>& files) {
+  std::string current = path;
+  for (int hops = 0; hops < max_input_links; ++hops) {
+    const auto found = std::ranges::find_if(
+        files, [&](const wire::ResultFile& file) { return is_at_or_below(file.path, current); });
+    if (found == files.end()) break;
+    if (found->path != current || !found->is_link || !*found->stored) return current;
+    const std::string& target = (*found->stored)->content;
+    // Tasks whose links disagree are reported by the caller.
+    const auto disagrees = [&](const wire::ResultFile& file) {
+      return file.path == current && (!*file.stored || (*file.stored)->content != target);
+    };
+    if (std::ranges::any_of(files, disagrees)) return current;
+    current = (std::filesystem::path(relative_path(current)).parent_path() / target)
+                  .lexically_normal()
+                  .string();
+    current = stored_path(current);
+    if (current.ends_with('/')) current.pop_back();
+    if (!lies_in_a_folder(current)) break;
+  }
+  return path;
+}
 
 Error input_error(Code code, const JobInput& input, const std::string& reason) {
   return {code, "cannot use " + in_quotes(relative_path(input.path)) + " from " +

@@ -242,7 +242,7 @@ Result<AttemptResults> create_manifest(const std::string& directory, const Manif
   results.removed = std::move(removed).value();
   for (const artifact::Entry& entry : artifact::read_made_directories(folder.value().descriptor()))
     results.directories.push_back(
-        {task, entry.path, 0, 0, entry.mtime_ns, false, true, request.attempt});
+        {task, entry.path, 0, entry.mode, entry.mtime_ns, false, true, request.attempt});
   if (results.is_empty()) return results;
   if (Status written = write_manifest(directory, results); !written.ok())
     return std::move(written).error();
