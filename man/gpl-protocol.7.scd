@@ -538,11 +538,12 @@ takes record+, batch...+)
 	Peers only. Reads the manifest of a complete tree, starting at _offset_. Response:
 	tree piece, or refused.
 
-*29 fetch chunks* (chunks..., transfer, results?+)
+*29 fetch chunks* (chunks..., transfer, results?+, can wait+)
 	Fetches chunks that fit in one bundle. _Transfer_ is the sender's progress. With
 	_results_, the chunks are those of a job's output files, and the job's owner may
-	ask; otherwise only peers may. A session has at most 12 such requests open.
-	Response: chunks are, or refused.
+	ask; otherwise only peers may. A session has at most 12 such requests open. With
+	_can wait_, the peer responds with _again_ while it sends the same bundle to another
+	such requester, or any to four of them. Response: chunks are, again, or refused.
 
 *30 ask job notes* (job)
 	Peers only. Response: job notes.

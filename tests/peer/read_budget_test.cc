@@ -56,4 +56,32 @@ TEST_CASE_FIXTURE(Readers, "stalled connections do not hold up the others") {
   CHECK(all.front().started == 10);
 }
 
+TEST_CASE("a shared bundle goes to one connection at a time") {
+  const std::unique_ptr<posix::Loop> loop = make_loop();
+  const auto budget = std::make_shared<ReadBudget>();
+  Reader first(*loop, budget, 0);
+  const Reader second(*loop, budget, 0);
+  const wire::FetchChunks shared{{"a"}, {}, {}, true};
+  first.queue.add({1, shared});
+  CHECK(second.queue.declines(shared));
+  CHECK_FALSE(second.queue.declines(wire::FetchChunks{{"a"}}));
+  CHECK_FALSE(second.queue.declines(wire::FetchChunks{{"b"}, {}, {}, true}));
+  first.queue.finished(1);
+  run_until(*loop, [&] { return !second.queue.declines(shared); });
+}
+
+TEST_CASE("shared bundles go to four connections at a time") {
+  const std::unique_ptr<posix::Loop> loop = make_loop();
+  const auto budget = std::make_shared<ReadBudget>();
+  std::deque<Reader> readers;
+  for (const char* chunk : {"a", "b", "c", "d"})
+    readers.emplace_back(*loop, budget, 0).queue.add({1, wire::FetchChunks{{chunk}, {}, {}, true}});
+  const Reader fifth(*loop, budget, 0);
+  const wire::FetchChunks next{{"e"}, {}, {}, true};
+  CHECK(fifth.queue.declines(next));
+  CHECK_FALSE(readers.back().queue.declines(next));
+  readers.pop_front();
+  CHECK_FALSE(fifth.queue.declines(next));
+}
+
 }  // TEST_SUITE("read budget")

@@ -121,6 +121,24 @@ TEST_CASE("a tree is brought from the peer that is named, whole, and pinned unti
   CHECK(scene.owners().empty());
 }
 
+TEST_CASE("a source that declines a bundle is asked again, and is not given up") {
+  Scene scene({seconds(60), seconds(60), seconds(3600), 3}, true);
+  FarPeer& holder = scene.peers.at(2);
+  scene.serve(holder);
+  int declined = 0;
+  holder.answers = [&, serve = holder.answers](std::uint32_t number, const wire::Question& asked) {
+    if (!std::holds_alternative<wire::FetchChunks>(asked) || declined == 3)
+      return serve(number, asked);
+    ++declined;
+    holder.say(number, wire::Again{});
+  };
+  scene.bring(PeerId{2});
+  scene.until_done();
+  CHECK(scene.done[0].ok());
+  CHECK(scene.whole());
+  CHECK(chunks_asked_of(holder) == 6 + 3);
+}
+
 TEST_CASE("a pull counts only for the job that waits for it") {
   Scene scene(patient, true);
   FarPeer& holder = scene.peers.at(2);

@@ -74,6 +74,9 @@ struct FetchChunks {
   std::vector<ContentId> chunks;
   Transfer transfer = {};  ///< the asker's
   Added<std::optional<ResultChunks>> results = {};
+  /// The asker can wait for another source. It gets Again while this one sends the same bundle to
+  /// another peer.
+  Added<bool> can_wait = {};
 };
 
 /// Answered with TreeKept if it is kept for a job that the asker may read; else with Done.
@@ -94,8 +97,8 @@ struct AskTransfers {
 struct AskData {
   enum class Action : std::uint8_t { list = 0, remove = 1, pin = 2, unpin = 3 };
   Action action = Action::list;
-  ContentId tree;                 ///< but for a list
-  Added<bool> with_usage = {};    ///< for a list: each peer also measures its state directory
+  ContentId tree;               ///< but for a list
+  Added<bool> with_usage = {};  ///< for a list: each peer also measures its state directory
   /// With `remove`, instead of `tree`: the inputs of all ended jobs, unless they are pinned.
   Added<bool> all_unused = {};
 };
@@ -162,8 +165,8 @@ struct DiskUsage {
   std::uint64_t other_bytes = 0;
   std::uint64_t free_bytes = 0;
   bool is_complete = true;  ///< otherwise measuring took too long, and the sizes are lower bounds
-  std::uint64_t caches_bytes = 0;              ///< the cache directories of jobs
-  Added<std::vector<HomeUsage>> homes = {};    ///< outside the state directory; the largest first
+  std::uint64_t caches_bytes = 0;            ///< the cache directories of jobs
+  Added<std::vector<HomeUsage>> homes = {};  ///< outside the state directory; the largest first
 };
 inline std::uint64_t homes_bytes(const DiskUsage& usage) {
   std::uint64_t bytes = 0;

@@ -266,7 +266,7 @@ void ClientSession::take(std::string_view payload) {
   if (const Status allowed = check_permission(caller_, body); !allowed.ok())
     return refuse(question, allowed.error());
   if (!ReadQueue::applies_to(body)) return start(question, body);
-  if (reads_.is_full()) return answer(question, wire::Again{});
+  if (reads_.declines(body)) return answer(question, wire::Again{});
   reads_.add({question, std::move(body)});
 }
 

@@ -12,9 +12,16 @@ constexpr std::size_t max_pipelined_read_bytes = std::size_t{64} << 20U;
 constexpr std::size_t max_connection_read_bytes = std::size_t{40} << 20U;
 constexpr Duration read_poll_interval = milliseconds(5);
 
+const ContentId* shared_bundle_of(const wire::Question& body) {
+  const auto* fetch = std::get_if<wire::FetchChunks>(&body);
+  return fetch != nullptr && *fetch->can_wait && !fetch->chunks.empty() ? &fetch->chunks.front()
+                                                                        : nullptr;
+}
+
 }  // namespace
 
 ReadQueue::~ReadQueue() {
+  forget_bundle();
   deps_.budget->used_bytes -= counted_bytes_;
   if (is_in_line_) std::erase(deps_.budget->line, this);
   wake_next();
@@ -25,12 +32,26 @@ bool ReadQueue::applies_to(const wire::Question& body) {
          std::holds_alternative<wire::FetchFile>(body);
 }
 
-bool ReadQueue::is_full() const {
+/// Responses share the link. A few arrive sooner than many, and their receivers pass them on.
+bool ReadQueue::declines(const wire::Question& body) const {
   constexpr std::size_t max_waiting = 4096;
-  return waiting_.size() >= max_waiting;
+  constexpr std::size_t max_shared_bundles = 4;
+  if (waiting_.size() >= max_waiting) return true;
+  const ContentId* bundle = shared_bundle_of(body);
+  const std::set<ContentId>& sent = deps_.budget->bundles;
+  return bundle != nullptr && *bundle != bundle_ &&
+         (sent.contains(*bundle) || (bundle_.empty() && sent.size() >= max_shared_bundles));
+}
+
+void ReadQueue::forget_bundle() {
+  if (!bundle_.empty()) deps_.budget->bundles.erase(std::exchange(bundle_, {}));
 }
 
 void ReadQueue::add(Request request) {
+  forget_bundle();
+  if (const ContentId* bundle = shared_bundle_of(request.second);
+      bundle != nullptr && deps_.budget->bundles.insert(*bundle).second)
+    bundle_ = *bundle;
   waiting_.push_back(std::move(request));
   step();
 }
@@ -48,6 +69,7 @@ bool ReadQueue::recount() {
   budget.used_bytes -= counted_bytes_;
   counted_bytes_ = deps_.loop.now() - progressed_at_ < stalled_after ? held : 0;
   budget.used_bytes += counted_bytes_;
+  if (counted_bytes_ == 0 && (waiting_.empty() || held > 0)) forget_bundle();
   if (counted_bytes_ > reading_bytes_ + wire::piece_limit_bytes) {
     const Moment before = std::exchange(budget.backlog_seen_at, deps_.loop.now());
     budget.backlog.count_ms += std::min(deps_.loop.now() - before, read_poll_interval).count_ms;

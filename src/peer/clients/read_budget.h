@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <utility>
 
 #include "gpl/artifact/chunk.h"
@@ -21,6 +22,7 @@ class ReadQueue;
 struct ReadBudget {
   std::size_t used_bytes = 0;
   std::deque<ReadQueue*> line;  ///< the connections that hold nothing and wait for room
+  std::set<ContentId> bundles;  ///< the shared ones that are being sent, by their first chunk
 
   /// Records a response that goes over the network.
   void sent(std::size_t bytes) {
@@ -49,7 +51,8 @@ class ReadQueue {
   ReadQueue& operator=(const ReadQueue&) = delete;
 
   static bool applies_to(const wire::Question& body);
-  bool is_full() const;
+  /// Whether the request is to be answered with Again.
+  bool declines(const wire::Question& body) const;
   void add(Request request);
   void finished(std::uint32_t number);
 
@@ -58,6 +61,7 @@ class ReadQueue {
   /// Updates this connection's share of the budget. Returns whether it could start a request.
   bool recount();
   void wake_next() const;
+  void forget_bundle();
 
   Dependencies deps_;
   std::deque<Request> waiting_;
@@ -65,6 +69,7 @@ class ReadQueue {
   std::size_t reading_bytes_ = 0;
   std::size_t held_bytes_ = 0;     ///< being read or queued, at the last count
   std::size_t counted_bytes_ = 0;  ///< in the budget
+  ContentId bundle_;               ///< in ReadBudget::bundles, or ""
   Moment progressed_at_;
   bool is_in_line_ = false;
   posix::Timer next_step_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <mutex>
+#include <ranges>
 #include <unordered_set>
 #include <utility>
 
@@ -15,6 +16,9 @@ constexpr char part_absent = '-';
 constexpr char part_coming = '>';
 constexpr char part_there = '+';
 constexpr Duration ask_fellows_every = milliseconds(50);
+constexpr Duration max_fellow_pause = milliseconds(150);
+constexpr Duration min_patience = milliseconds(500);
+constexpr Duration max_patience = seconds(30);
 constexpr std::size_t most_sources = 16;
 /// To each source. An urgent request may have to wait behind them.
 constexpr std::size_t max_background_requests = 2;
@@ -204,6 +208,7 @@ void TreePull::planned(PullPlan parts) {
     return parts.error().code == Code::not_found ? next_holder() : end(parts.error());
   parts_ = std::move(parts).value();
   planned_at_ = site_.loop.now();
+  patient_until_ = planned_at_ + max_patience;
   for (const Part& part : parts_) {
     marks_ += part.chunks.empty() ? part_there : part_absent;
     transfer_.all_bytes += part.bytes;
@@ -275,7 +280,7 @@ void TreePull::look() {
     ask_what_they_have(now);
 }
 
-/// Who has nothing is asked less and less often.
+/// A peer with nothing new is asked less and less often.
 void TreePull::ask_what_they_have(Moment now) {
   for (const PeerId peer : site_.others(known_as_))
     if (sources_.size() < most_sources || !is_under_way()) sources_.try_emplace(peer);
@@ -289,12 +294,12 @@ void TreePull::ask_what_they_have(Moment now) {
           if (has == nullptr) return drop(id);
           if (has->parts.size() != marks_.size() || known_as_ != transfer_.tree) has->parts.clear();
           asked.asking = 0;
-          asked.has = std::move(*has);
           asked.pause =
-              asked.has.parts.empty()
+              has->parts.empty() || has->parts == asked.has.parts
                   ? std::min(milliseconds(asked.pause.count_ms + ask_fellows_every.count_ms),
-                             limits_.ask_again)
+                             has->parts.empty() ? limits_.ask_again : max_fellow_pause)
                   : Duration{};
+          asked.has = std::move(*has);
           asked.ask_at = site_.loop.now() + asked.pause;
           scheduler_.fill();
         });
@@ -323,9 +328,15 @@ std::optional<transfer::BundleOrder> TreePull::next_order() {
   const std::size_t window =
       priority_ == Priority::full ? limits_.outstanding : max_background_requests;
   const std::size_t most_each = has_fellows() || transfer_.here_bytes == 0 ? 1 : window;
+  // In a fixed order, all fetchers would prefer the same few sources.
+  std::vector<PeerId> peers(std::from_range, std::views::keys(sources_));
+  if (has_fellows())
+    std::ranges::rotate(peers,
+                        peers.begin() + static_cast<std::ptrdiff_t>(chance_.next() % peers.size()));
   for (std::size_t each = 1; each <= most_each; ++each)
     for (const bool whole : {true, false})
-      for (auto& [peer, source] : sources_) {
+      for (const PeerId peer : peers) {
+        Source& source = sources_.at(peer);
         if (source.has.whole != whole || scheduler_.requests_to(peer) != each - 1) continue;
         if (const auto part = choose_part(source); part && may_learn_hashes(peer, source))
           return order_part(peer, *part);
@@ -347,7 +358,9 @@ bool TreePull::may_learn_hashes(PeerId peer, Source& source) {
 }
 
 std::optional<std::size_t> TreePull::choose_part(const Source& source) {
-  if (source.lied || (!source.has.whole && source.has.parts.empty())) return std::nullopt;
+  if (source.lied || (!source.has.whole && source.has.parts.empty()) ||
+      site_.loop.now() < source.busy_until)
+    return std::nullopt;
   std::optional<std::size_t> rarest;
   std::ptrdiff_t fewest = 0;
   const std::size_t first = chance_.next() % marks_.size();
@@ -368,18 +381,42 @@ std::optional<std::size_t> TreePull::choose_part(const Source& source) {
   return rarest;
 }
 
+bool TreePull::can_wait_for(const Part& part) const {
+  constexpr std::uint64_t min_shared_bytes = std::uint64_t{1} << 20U;
+  constexpr Duration time_to_find_fellows = seconds(2);
+  const Moment now = site_.loop.now();
+  return part.bytes >= min_shared_bytes && now < patient_until_ &&
+         (has_fellows() || now < planned_at_ + time_to_find_fellows);
+}
+
+/// Slower peers may occupy the sources. A pull that has waited too long for them never waits again.
+void TreePull::renew_patience(Duration latency) {
+  constexpr std::int64_t max_requests_awaited = 8;
+  if (site_.loop.now() >= patient_until_) return;
+  fastest_request_ = std::min(fastest_request_.value_or(latency), latency);
+  patient_until_ =
+      site_.loop.now() + std::clamp(milliseconds(max_requests_awaited * fastest_request_->count_ms),
+                                    min_patience, max_patience);
+}
+
 transfer::BundleOrder TreePull::order_part(PeerId peer, std::size_t part) {
   marks_[part] = part_coming;
-  return {
-      peer,
-      {parts_[part].chunks, transfer_},
-      {},
-      [store = store_, positions = parts_[part].positions](std::size_t position,
-                                                           const artifact::Chunk& chunk) {
-        return store->put(chunk, positions[position]);
-      },
-      [this, peer, part](const transfer::FetchedBundle& result) { fetched(peer, part, result); },
-      part};
+  const bool can_wait = can_wait_for(parts_[part]);
+  return {peer,
+          {parts_[part].chunks, transfer_, {}, can_wait},
+          {},
+          [store = store_, positions = parts_[part].positions](std::size_t position,
+                                                               const artifact::Chunk& chunk) {
+            return store->put(chunk, positions[position]);
+          },
+          [this, peer, part, can_wait,
+           sent_at = site_.loop.now()](const transfer::FetchedBundle& result) {
+            if (!result.no_response) renew_patience(site_.loop.now() - sent_at);
+            can_wait&& result.no_response&& result.no_response->code == Code::busy
+                ? declined(peer, part)
+                : fetched(peer, part, result);
+          },
+          part};
 }
 
 transfer::FetchScheduler::Task TreePull::request(PeerId peer, wire::FetchChunks fetch,
@@ -391,6 +428,12 @@ transfer::FetchScheduler::Task TreePull::request(PeerId peer, wire::FetchChunks 
         chunks != nullptr ? respond(std::move(*chunks)) : respond(FarSessions::why_not(said));
       });
   return [&far, number] { far.forget(number); };
+}
+
+void TreePull::declined(PeerId peer, std::size_t part) {
+  marks_[part] = part_absent;
+  sources_.at(peer).busy_until = site_.loop.now() + ask_fellows_every;
+  scheduler_.fill();
 }
 
 void TreePull::fetched(PeerId peer, std::size_t part, const transfer::FetchedBundle& result) {

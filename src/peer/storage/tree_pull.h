@@ -100,6 +100,7 @@ class TreePull {
     Moment ask_at;
     Duration pause;
     Moment asked_at;
+    Moment busy_until;  ///< after a decline, it gets no requests until then
     bool lied = false;
     bool knows_tree = false;  ///< see PullSite::needs_proof
     std::optional<ManifestFetch> proof;
@@ -120,6 +121,9 @@ class TreePull {
   transfer::BundleOrder order_part(PeerId peer, std::size_t part);
   transfer::FetchScheduler::Task request(PeerId peer, wire::FetchChunks fetch,
                                          transfer::FetchScheduler::Response respond);
+  bool can_wait_for(const Part& part) const;
+  void renew_patience(Duration latency);
+  void declined(PeerId peer, std::size_t part);
   void fetched(PeerId peer, std::size_t part, const transfer::FetchedBundle& result);
   void commit_if_due();
   void drop(PeerId peer);
@@ -150,6 +154,8 @@ class TreePull {
   std::optional<Moment> committed_at_;
   wire::Transfer transfer_;
   Moment planned_at_;
+  Moment patient_until_;  ///< see `can_wait_for`
+  std::optional<Duration> fastest_request_;
   std::size_t requests_ = 0;
   bool has_lost_requests_ = false;
   Moment give_up_at_;  ///< unless something comes
