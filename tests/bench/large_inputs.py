@@ -306,16 +306,22 @@ def small_files(options, count):
             report("received", ", ".join(f"{name} {(peer.received_bytes() - before[name]) / MB:.3f} MB"
                                          for name, peer in peers.items()))
 
-        def array_cpu_seconds(tasks, inputs):
+        def job_cpu_ms(*arguments):
             before = peer_cpu_seconds(worker)
-            job("--array", f"1-{tasks}", *inputs, "--", "true")
-            return peer_cpu_seconds(worker) - before
+            job(*arguments, "--", "true")
+            return (peer_cpu_seconds(worker) - before) * 1000
 
-        print(" CPU time of the worker's peer")
-        for label, inputs in (("without the data", []), ("with the data", ["--data", data])):
-            array_cpu_seconds(1, inputs)  # This one uploads the tree.
-            one, many = (array_cpu_seconds(tasks, inputs) for tasks in (1, 1 + options.tasks))
-            report(label, f"{one * 1000:7.1f} ms for a job, {(many - one) / options.tasks * 1000:.2f} ms for each task")
+        own_files = max(1, options.tasks // 10)
+        for shape, tasks, few, many in (("--array", options.tasks, "1", f"1-{1 + options.tasks}"),
+                                        ("--each-file", own_files, "own/0/0", "own/*/*")):
+            if shape == "--each-file":
+                write_small_files(code / "own", 1 + own_files)
+            print(f" CPU time of the worker's peer, with {shape}")
+            for label, inputs in (("without the data", []), ("with the data", ["--data", data])):
+                job_cpu_ms(shape, few, *inputs)  # This one uploads the tree.
+                one = job_cpu_ms(shape, few, *inputs)
+                each = [f"{(job_cpu_ms(shape, many, *inputs) - one) / tasks:.2f}" for _ in range(3)]
+                report(label, f"{one:7.1f} ms for a job; for each task, in three runs: {', '.join(each)} ms")
 
 
 def parse_options():

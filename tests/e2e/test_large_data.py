@@ -93,6 +93,26 @@ def test_each_task_on_an_overlay_starts_fresh_and_only_changes_reach_the_peer(no
     assert ok(node, "logs", job).count("text") == 4
 
 
+def test_a_task_with_its_own_file_reads_only_a_few_pages(node):
+    write(node, {".gitignore": "set\n*.in\nzz\nout"})
+    make_set(node.place.work / "set")
+    names = ["0.in", "s.in", "set.in", *(f"x{number:02}.in" for number in range(20)), "zz/deep/last.in"]
+    (node.place.work / "zz/deep").mkdir(parents=True)
+    write(node, {name: f"{name}\n" for name in names})
+    script = 'mkdir out; cat "$0" set/7/image_7000.jpg > out/$GPL_TASK_ID; rm set/8/image_8000.jpg; echo >> "$0"'
+
+    def array():
+        job = node.submit("--data", "set", "--each-file", "**/*.in", *shell(script), "{}")
+        ok(node, "wait", job)
+        return job
+    job = array()
+    assert bytes_read(node, array) < 1_000_000 * len(names)
+    ok(node, "get", job, "--into", "got")
+    got = node.place.work / "got"
+    assert sorted(path.read_text() for path in (got / "out").iterdir()) == [f"{name}\n7000\n" for name in names]
+    assert [(got / name).read_text() for name in names] == [f"{name}\n\n" for name in names]
+
+
 @needs_namespaces
 def test_the_files_of_many_tasks_reach_another_machine(gpl):
     with machines(gpl, 2, names=["entry", "box"]) as (entry, box):
@@ -131,8 +151,9 @@ def test_a_data_set_that_no_job_holds_outlasts_the_age_limit(node):
 def test_forgetting_everything_deletes_the_inputs_from_other_jobs(node):
     write(node, {"code": "text"})
     producer = node.submit(*shell("mkdir out; echo $((6 * 7))-marker > out/file"))
-    ok(node, "run", "--data", f"{producer}:out", "--", "true")
+    consumer = node.submit("--data", f"{producer}:out", "--", "true")
+    ok(node, "wait", consumer, node.submit("--", "true"))  # The second job keeps their common source.
     objects = node.state() / "store/objects"
     assert any(b"42-marker" in path.read_bytes() for path in objects.iterdir())
-    ok(node, "forget", "--everything", "all")
-    eventually(lambda: node.place.command("grep", "-rq", "42-marker", objects).returncode == 1)
+    ok(node, "forget", "--everything", producer, consumer)
+    assert node.place.command("grep", "-rq", "42-marker", objects).returncode == 1

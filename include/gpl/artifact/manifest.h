@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -81,6 +82,11 @@ struct PageRef {
 };
 /// Empty for a flat root. Code::invalid or too_large.
 Result<std::vector<PageRef>> pages_of(std::string_view root);
+/// False for a file above 256 GiB, whose entry might not fit into a chunk.
+inline bool fits_into_page(const TreeEntry& entry) { return entry.chunks.size() <= 65'536; }
+/// Replaces some pages, by index, with runs of entries that fit. The result must be a valid tree.
+Result<EncodedTree> replace_pages(const std::vector<PageRef>& pages,
+                                  const std::map<std::size_t, Manifest>& runs);
 /// For a page of a tree that `visit_entries` has accepted.
 Result<Manifest> decode_page(std::string_view page);
 

@@ -206,6 +206,32 @@ Error manifest_too_large() {
               ", which describes at most 64 TiB of files, including holes in sparse files"};
 }
 
+void append_page_ref(std::string& root, const PageRef& page) {
+  root += page.id.bytes();
+  append_big_endian(root, page.size_bytes);
+}
+
+/// A page ends where the hash of a path says so. An added or removed file then changes one page.
+/// Returns false once the pages exceed the size of a manifest.
+bool append_pages(EncodedTree& tree, const Manifest& run) {
+  constexpr std::uint64_t mean_page_entries = 256;
+  constexpr std::size_t full_page_bytes = std::size_t{256} << 10U;
+  std::string page;
+  std::size_t bytes = manifest_header_bytes;
+  for (const TreeEntry& entry : run.entries) {
+    append_entry(page, entry);
+    if (page.size() < full_page_bytes && quick_sum(entry.path) % mean_page_entries != 0 &&
+        &entry != &run.entries.back())
+      continue;
+    bytes += page.size();
+    if (bytes > max_manifest_bytes) return false;
+    append_page_ref(tree.root, {tree.pages.emplace_back(Chunk::of(std::string(page))).id(),
+                                static_cast<std::uint32_t>(page.size())});
+    page.clear();
+  }
+  return true;
+}
+
 }  // namespace
 
 Status check_tree_size(const std::vector<Entry>& entries) {
@@ -257,33 +283,28 @@ Result<Manifest> decode_manifest(std::string_view bytes) {
   return manifest;
 }
 
-/// A page ends where the hash of a path says so. An added or removed file then changes one page.
 Result<EncodedTree> encode_tree(const Manifest& manifest) {
   constexpr std::size_t max_flat_entries = 1000;
-  constexpr std::uint64_t mean_page_entries = 256;
-  constexpr std::size_t full_page_bytes = std::size_t{256} << 10U;
-  // The entry of a file above 256 GiB might not fit into a chunk.
-  const auto is_huge = [](const TreeEntry& entry) { return entry.chunks.size() > 65'536; };
   if (manifest.entries.size() <= max_flat_entries ||
-      std::ranges::any_of(manifest.entries, is_huge)) {
+      !std::ranges::all_of(manifest.entries, fits_into_page)) {
     Result<std::string> flat = encode_manifest(manifest);
     if (!flat.ok()) return std::move(flat).error();
     return EncodedTree{std::move(flat).value()};
   }
   if (Status checked = check_manifest(manifest); !checked.ok()) return std::move(checked).error();
   EncodedTree tree{std::string(paged_header)};
-  std::string page;
-  std::size_t bytes = manifest_header_bytes;
-  for (const TreeEntry& entry : manifest.entries) {
-    append_entry(page, entry);
-    if (page.size() < full_page_bytes && quick_sum(entry.path) % mean_page_entries != 0 &&
-        &entry != &manifest.entries.back())
-      continue;
-    bytes += page.size();
-    if (bytes > max_manifest_bytes) return manifest_too_large();
-    tree.root += tree.pages.emplace_back(Chunk::of(std::string(page))).id().bytes();
-    append_big_endian(tree.root, static_cast<std::uint32_t>(page.size()));
-    page.clear();
+  if (!append_pages(tree, manifest)) return manifest_too_large();
+  return tree;
+}
+
+Result<EncodedTree> replace_pages(const std::vector<PageRef>& pages,
+                                  const std::map<std::size_t, Manifest>& runs) {
+  EncodedTree tree{std::string(paged_header)};
+  for (std::size_t index = 0; index < pages.size(); ++index) {
+    if (!runs.contains(index))
+      append_page_ref(tree.root, pages[index]);
+    else if (!append_pages(tree, runs.at(index)))
+      return manifest_too_large();
   }
   return tree;
 }

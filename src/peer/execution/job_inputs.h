@@ -36,7 +36,8 @@ class JobInputs {
   /// Starts an AttemptTree.
   std::unique_ptr<AttemptTree> for_attempt(const JobRecord& job, const Fence& attempt,
                                            const ContentId& base, Done done) {
-    return std::make_unique<AttemptTree>(deps_, task_files_, job, attempt, base, std::move(done));
+    return std::make_unique<AttemptTree>(deps_, task_files_, listings_, job, attempt, base,
+                                         std::move(done));
   }
   /// Starts a separate resolution, so that no attempt sees its errors or its listing. Requires
   /// `base` and the job's own tree to be stored. Only the background pin `pin` keeps the result.
@@ -61,6 +62,7 @@ class JobInputs {
 
   InputResolution::Dependencies deps_;
   TaskFiles task_files_;
+  std::shared_ptr<TreeListings> listings_ = std::make_shared<TreeListings>(deps_.store);
   std::map<Key, Pending> pending_;
   std::map<Key, Result<Resolved>> known_;  ///< trees, and errors that are permanent
   Ticket ticket_;

@@ -51,28 +51,15 @@ std::shared_ptr<const TreeListing> StagedFiles::load_tree() const {
   return std::make_shared<TreeListing>(manifest.value(), entries_of(manifest.value()), false);
 }
 
-const TreeListing* StagedFiles::find_page(const TreeOutline& outline,
-                                          const std::string& path) const {
-  const auto load = [&](const artifact::PageRef& ref) {
-    const auto [page, is_new] = pages_.try_emplace(ref.id);
-    if (is_new) page->second = listings_.page(ref.id);
-    return page->second.get();
-  };
-  const auto found = std::ranges::partition_point(outline.pages, [&](const artifact::PageRef& ref) {
-    const TreeListing* page = load(ref);
-    return page != nullptr && page->entries.back().path < path;
-  });
-  return found != outline.pages.end() ? load(*found) : nullptr;
-}
-
 artifact::StartMark StagedFiles::start_mark(const std::string& work) const {
-  const auto id = artifact::Digest::from_bytes(mark_.tree.value_or(""));
   const bool may_have_left = ::faccessat(folder_, staged_manifest_name, F_OK, 0) == 0;
-  auto outline = id && is_overlay_ && !tree_ && !may_have_left ? listings_.outline(*id) : nullptr;
-  if (outline && outline->pages.empty()) outline.reset();
-  if (!outline && tree() == nullptr) return {mark_.changed_ns};
-  const auto listing_at = [this, outline](const std::string& path) {
-    return outline ? find_page(*outline, path) : tree();
+  std::shared_ptr<const PagedTree> paged;
+  if (is_overlay_ && !tree_ && !may_have_left)
+    if (auto opened = PagedTree::open(listings_, mark_.tree.value_or("")))
+      paged = std::make_shared<const PagedTree>(*std::move(opened));
+  if (!paged && tree() == nullptr) return {mark_.changed_ns};
+  const auto listing_at = [this, paged](const std::string& path) {
+    return paged ? paged->page_at(path) : tree();
   };
   const auto was_rewritten = [this, work, listing_at](const artifact::Entry& file) {
     return !has_content(work + "/" + placed_path(directory_, file.path).value_or(""),
@@ -80,9 +67,9 @@ artifact::StartMark StagedFiles::start_mark(const std::string& work) const {
   };
   static const std::vector<artifact::Entry> none;
   // Only a cluster that gives jobs a layout can store removals.
-  artifact::StartMark start{mark_.changed_ns, outline ? &none : &tree()->entries, was_rewritten,
+  artifact::StartMark start{mark_.changed_ns, paged ? &none : &tree()->entries, was_rewritten,
                             is_overlay_ ? &mark_.upper : nullptr, !directory_.empty()};
-  if (outline)
+  if (paged)
     start.page_at = [listing_at](const std::string& path) {
       const TreeListing* page = listing_at(path);
       return page != nullptr ? &page->entries : &none;

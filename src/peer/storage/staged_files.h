@@ -1,12 +1,12 @@
 #pragma once
 
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 
 #include "gpl/artifact/made_files.h"
 #include "gpl/attempt/attempt_folder.h"
+#include "peer/storage/paged_tree.h"
 #include "peer/storage/tree_listings.h"
 
 namespace gpl::peer {
@@ -29,8 +29,6 @@ class StagedFiles {
 
  private:
   std::shared_ptr<const TreeListing> load_tree() const;
-  /// Returns the first page with an entry at or after `path`, or null.
-  const TreeListing* find_page(const TreeOutline& outline, const std::string& path) const;
 
   TreeListings& listings_;
   int folder_;
@@ -38,7 +36,6 @@ class StagedFiles {
   std::string directory_;  ///< of the job's layout
   bool is_overlay_;
   mutable std::optional<std::shared_ptr<const TreeListing>> tree_;
-  mutable std::map<artifact::Digest, std::shared_ptr<const TreeListing>> pages_;
 };
 
 }  // namespace gpl::peer

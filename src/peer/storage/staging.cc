@@ -25,6 +25,7 @@
 #include "gpl/posix/file_system.h"
 #include "gpl/posix/job_files.h"
 #include "peer/storage/layered_trees.h"
+#include "peer/storage/paged_tree.h"
 #include "peer/storage/staged_files.h"
 #include "peer/storage/tree_listings.h"
 
@@ -83,8 +84,8 @@ Staging::Overlay choose_overlay(TreeListings& listings, const ContentId& tree,
     return Staging::Overlay::never;
   if (wanted != Staging::Overlay::unless_shared) return wanted;
   const Result<artifact::Digest> lower = digest_of_tree(base.empty() ? tree : base);
-  const auto outline = lower.ok() ? listings.outline(lower.value()) : nullptr;
-  return outline && !outline->can_be_shared ? Staging::Overlay::gladly : Staging::Overlay::never;
+  const auto is_shareable = lower.ok() ? listings.is_shareable(lower.value()) : nullptr;
+  return is_shareable && !*is_shareable ? Staging::Overlay::gladly : Staging::Overlay::never;
 }
 
 /// What cannot be made whole is removed. It may be whole already: the word of it was lost with the
@@ -130,6 +131,7 @@ struct StageWork {
         return Staging::Files{false, std::move(*lower)};
       if (auto files = write_upper(base ? layered.find({id.value(), directory}) : nullptr))
         return *files;
+      if (auto files = write_upper(on_unpacked_base(base.value_or("")), true)) return *files;
     }
     Result<artifact::Manifest> loaded = store.tree(id.value());
     if (!loaded.ok()) return loaded.error();
@@ -153,6 +155,25 @@ struct StageWork {
     return copy(*manifest, lower.value(), is_small);
   }
 
+  /// Like `on_base`, but reads only the pages that differ. Returns null if that is impossible.
+  std::shared_ptr<const LayeredTrees::Layers> on_unpacked_base(const ContentId& base) const {
+    const std::optional<PagedTree> from = PagedTree::open(listings, base);
+    const std::optional<PagedTree> to = from ? PagedTree::open(listings, tree) : std::nullopt;
+    if (!from || !to) return nullptr;
+    const artifact::Digest id = digest_of_tree(base).value();
+    const std::optional<std::string> lower = unpacked.find(id, directory);
+    if (!lower) return nullptr;
+    const Result<std::set<std::string>> paths = from->differences(*to);
+    if (!paths.ok()) return nullptr;
+    Result<artifact::Manifest> before = from->slice(paths.value(), false);
+    Result<artifact::Manifest> after = to->slice(paths.value(), false);
+    if (!before.ok() || !after.ok()) return nullptr;
+    for (auto* part : {&before, &after}) artifact::place_entries(part->value().entries, directory);
+    return LayeredTrees::on(
+        {id, *lower, std::make_shared<const artifact::Manifest>(std::move(before).value())},
+        after.value(), directory);
+  }
+
   /// Only one attempt has this tree, so it is never unpacked itself.
   Result<Staging::Files> on_base(const artifact::Manifest& manifest, const ContentId& base) const {
     const auto listing = listing_of(listings, base);
@@ -163,19 +184,22 @@ struct StageWork {
     const Result<std::string> lower = unpacked.unpack(id, placed, usage, interrupted, directory);
     if (!lower.ok()) return lower.error();
     if (auto files =
-            write_upper(LayeredTrees::on({id, lower.value(), placed}, manifest, directory)))
+            write_upper(LayeredTrees::on({id, lower.value(), placed}, manifest, directory), true))
       return *files;
     return copy(manifest, "", false);
   }
 
   /// After a failure, the caller's next method reports any error that it shares.
   std::optional<Staging::Files> write_upper(
-      const std::shared_ptr<const LayeredTrees::Layers>& layers) const {
+      const std::shared_ptr<const LayeredTrees::Layers>& layers, bool is_on_base = false) const {
     const auto fill = [&](const std::string& work) -> Status {
       if (Status written = layers->upper.write(store, work, interrupted); !written.ok())
         return written;
-      return unpacked.reserve(layers->lower_path) ? success()
-                                                  : Error{Code::busy, "the lower layer is gone"};
+      // The job's own tree is in use anyway. A reservation would keep the next job from updating
+      // it.
+      return is_on_base || unpacked.reserve(layers->lower_path)
+                 ? success()
+                 : Error{Code::busy, "the lower layer is gone"};
     };
     if (!layers || layers->upper_paths.empty() ||
         !stage_copy(path, tree, fill, layers->upper_paths).ok())

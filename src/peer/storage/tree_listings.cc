@@ -95,18 +95,20 @@ std::shared_ptr<const TreeListing> TreeListings::load(const artifact::Digest& tr
   return listing;
 }
 
-std::shared_ptr<const TreeOutline> TreeListings::outline(const artifact::Digest& tree) {
-  return find_or_make(mutex_, outlines_, tree, [&]() -> std::optional<TreeOutline> {
-    const Result<std::string> root = store_.encoded_tree(tree);
-    auto pages = root.ok() ? artifact::pages_of(root.value()) : root.error();
-    if (!pages.ok()) return std::nullopt;
+std::vector<artifact::PageRef> TreeListings::pages(const artifact::Digest& tree) const {
+  const Result<std::string> root = store_.encoded_tree(tree);
+  return artifact::pages_of(root.ok() ? root.value() : "").value_or({});
+}
+
+std::shared_ptr<const bool> TreeListings::is_shareable(const artifact::Digest& tree) {
+  return find_or_make(mutex_, shareable_, tree, [&]() -> std::optional<bool> {
     TreeWeight weight;
     const Status read = store_.visit_tree(tree, [&](artifact::TreeEntry&& entry) -> Status {
       weight.add(entry);
       return weight.can_be_shared() ? success() : Error{Code::too_large, "the rest cannot matter"};
     });
     if (!read.ok() && weight.can_be_shared()) return std::nullopt;
-    return TreeOutline{std::move(pages).value(), read.ok()};
+    return read.ok();
   });
 }
 

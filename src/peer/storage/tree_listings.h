@@ -24,12 +24,6 @@ struct TreeListing {
   bool can_be_shared = true;
 };
 
-/// The summary of a tree, with which a task can mount it without decoding its entries.
-struct TreeOutline {
-  std::vector<artifact::PageRef> pages;  ///< none if it is flat
-  bool can_be_shared = true;
-};
-
 /// Decodes trees and caches the results: each task of an array needs the same tree, and decoding
 /// can take longer than the task. Safe for any thread.
 class TreeListings {
@@ -39,15 +33,18 @@ class TreeListings {
   // These return null if the store cannot supply the listing.
   /// Keeps a tree that is requested twice in a row.
   std::shared_ptr<const TreeListing> load(const artifact::Digest& tree);
-  std::shared_ptr<const TreeOutline> outline(const artifact::Digest& tree);
+  /// Decodes no more entries than it needs.
+  std::shared_ptr<const bool> is_shareable(const artifact::Digest& tree);
   std::shared_ptr<const TreeListing> page(const artifact::Digest& id);
+  /// Empty for a flat tree too.
+  std::vector<artifact::PageRef> pages(const artifact::Digest& tree) const;
 
  private:
   const artifact::ChunkStore& store_;
   std::mutex mutex_;
   std::optional<artifact::Digest> latest_;
   std::shared_ptr<const TreeListing> kept_;  ///< of `latest_`, or null
-  std::map<artifact::Digest, std::shared_ptr<const TreeOutline>> outlines_;
+  std::map<artifact::Digest, std::shared_ptr<const bool>> shareable_;
   std::map<artifact::Digest, std::shared_ptr<const TreeListing>> pages_;
 };
 

@@ -29,13 +29,14 @@ JobInput input_for_task(const ClusterState& state, JobInput input, TaskId task) 
 }  // namespace
 
 AttemptTree::AttemptTree(const InputFetch::Dependencies& deps, TaskFiles& task_files,
-                         const JobRecord& job, const Fence& attempt, ContentId base,
-                         InputResolution::Done done)
+                         std::shared_ptr<TreeListings> listings, const JobRecord& job,
+                         const Fence& attempt, ContentId base, InputResolution::Done done)
     : deps_(deps),
       id_(job.id),
       attempt_(attempt),
       done_(std::move(done)),
-      composition_(std::make_shared<Composition>(Composition{job.description, std::move(base)})) {
+      composition_(std::make_shared<Composition>(
+          Composition{job.description, std::move(base), std::move(listings)})) {
   const auto& wish = job.description->checkpoint;
   const command::Checkpoint* saved = job.checkpoint_of(attempt.task);
   composition_->of_first_node = first_node_changes(job, attempt.task);
@@ -76,7 +77,31 @@ void AttemptTree::add_task_file(TaskFiles& task_files) {
       }));
 }
 
+/// Decodes only the affected pages.
+Result<std::vector<ContentId>> AttemptTree::Composition::store_in_pages(const PagedTree& shared) {
+  std::set<std::string> names;
+  for (const SelectedInput& input : fetched.inputs) names.insert(input.name);
+  const Result<artifact::Manifest> before = shared.slice(names, true);
+  if (!before.ok()) return before.error();
+  const artifact::Manifest after = compose_tree(before.value(), fetched.inputs, nullptr);
+  const Result<artifact::Digest> part = fetched.intake->put_tree(after);
+  const auto whole = part.ok() ? shared.replace(before.value(), after) : part.error();
+  const auto id = whole.ok()
+                      ? fetched.intake->put_encoded_tree(whole.value().root, whole.value().pages)
+                      : whole.error();
+  if (!id.ok()) return id.error();
+  if (const auto committed = fetched.intake->commit(); !committed.ok()) return committed.error();
+  own = part.value().bytes();
+  return std::vector<ContentId>{own, ContentId(id.value().bytes())};
+}
+
 Result<std::vector<ContentId>> AttemptTree::Composition::store(const artifact::ChunkStore& chunks) {
+  const auto is_local = [](const SelectedInput& input) {
+    return input.name != "." && std::ranges::all_of(input.entries, artifact::fits_into_page);
+  };
+  if (!job->checkpoint && std::ranges::all_of(fetched.inputs, is_local))
+    if (const std::optional<PagedTree> shared = PagedTree::open(*listings, base))
+      return store_in_pages(*shared);
   const bool is_pattern = job->checkpoint && *job->checkpoint->is_pattern;
   const Result<artifact::Manifest> shared = load_or_empty(chunks, base);
   const Result<artifact::Manifest> saved =
@@ -137,7 +162,8 @@ void AttemptTree::pin(std::vector<ContentId> trees) {
       status.ok() ? finish(tree) : finish(status.error());
     };
     deps_.pulls.set_job(pin_, id_);
-    deps_.pulls.bring(tree, holder_ == deps_.local.identity.peer ? std::nullopt : holder_, pin_,
+    deps_.pulls.bring(composition_->own.empty() ? tree : composition_->own,
+                      holder_ == deps_.local.identity.peer ? std::nullopt : holder_, pin_,
                       ticket_.guard(pulled), false,
                       {tree_of(*composition_->job, DataSet::Kind::task_files)});
   }));

@@ -5,6 +5,7 @@
 
 #include "peer/execution/input_resolution.h"
 #include "peer/execution/preparation/task_files.h"
+#include "peer/storage/paged_tree.h"
 
 namespace gpl::peer {
 
@@ -15,8 +16,9 @@ class AttemptTree {
  public:
   /// Requires `base` and the task's checkpoint to be pinned. `done` is called once, later, and may
   /// destroy the object.
-  AttemptTree(const InputFetch::Dependencies& deps, TaskFiles& task_files, const JobRecord& job,
-              const Fence& attempt, ContentId base, InputResolution::Done done);
+  AttemptTree(const InputFetch::Dependencies& deps, TaskFiles& task_files,
+              std::shared_ptr<TreeListings> listings, const JobRecord& job, const Fence& attempt,
+              ContentId base, InputResolution::Done done);
   ~AttemptTree() { deps_.pulls.release(pin_); }
   AttemptTree(const AttemptTree&) = delete;
   AttemptTree& operator=(const AttemptTree&) = delete;
@@ -26,13 +28,16 @@ class AttemptTree {
   struct Composition {
     std::shared_ptr<const JobDescription> job;
     ContentId base;
+    std::shared_ptr<TreeListings> listings;
     ContentId checkpoint = {};
     ContentId of_first_node = {};
     InputFetch::Fetched fetched = {};
     std::vector<artifact::TreeEntry> unsaved = {};
+    ContentId own = {};  ///< a tree with all chunks that `base` lacks; "": the staged one
 
     /// Returns the trees to pin. The last one is to be staged.
     Result<std::vector<ContentId>> store(const artifact::ChunkStore& chunks);
+    Result<std::vector<ContentId>> store_in_pages(const PagedTree& shared);
   };
 
   void add_task_file(TaskFiles& task_files);
