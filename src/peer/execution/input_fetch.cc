@@ -78,6 +78,7 @@ InputFetch::InputFetch(Dependencies deps, JobId id, std::shared_ptr<const JobDes
       job_(std::move(job)),
       inputs_(std::move(inputs)),
       done_(std::move(done)) {
+  if (!inputs_.empty()) deps_.pins.note_fetch(id_);
   deps_.pool.ask(
       ticket_, [&store = deps_.store] { return store.intake(); },
       [this](Result<artifact::Intake> intake) {

@@ -40,6 +40,7 @@ Status InputPins::restore(const artifact::ChunkStore& store) {
     if (!found.owner.starts_with(input_pin_prefix)) continue;
     const std::vector<std::string_view> parts = split(found.owner, '-');
     const auto job = number_in<std::uint64_t>(parts[1]);
+    if (job) note_fetch(JobId{*job});
     if (const auto attempt = attempt::AttemptFolder::fence_of(std::string(parts.back()));
         job && attempt)
       of_attempts_.emplace(JobId{*job}, *attempt, found.id.bytes());
@@ -68,8 +69,16 @@ std::set<ContentId> InputPins::pinned_for(JobId job) const {
   return trees;
 }
 
+bool InputPins::take_fetch(JobId job) {
+  const bool was_fetched = fetched_for_.erase(job) > 0;
+  return std::exchange(may_have_earlier_copies_, false) || was_fetched;
+}
+
 /// The chunks stay in the store as a cache, for example for a rerun.
 void InputPins::unpin_ended() {
+  while (!fetched_for_.empty() && has_ended(replicated_.known_state(), *fetched_for_.begin()) &&
+         replicated_.known_job(*fetched_for_.begin()) == nullptr)
+    fetched_for_.erase(fetched_for_.begin());
   std::erase_if(of_attempts_, [this, state = replicated_.known_state()](const auto& entry) {
     const auto& [job, attempt, tree] = entry;
     if (state == nullptr || attempt.attempt >= state->next_attempt() ||

@@ -32,12 +32,18 @@ class InputPins {
   std::set<ContentId> pinned_for(JobId job) const;
   /// Each tick does this too.
   void unpin_ended();
+  /// Records that the store may get copies of the job's inputs, which outlast their pins.
+  void note_fetch(JobId job) { fetched_for_.insert(job); }
+  /// Whether it may have any. The first call also covers those from earlier processes.
+  bool take_fetch(JobId job);
 
  private:
   TreePins& pins_;
   ReplicatedState& replicated_;
   std::map<JobId, std::set<ContentId>> trees_;
   std::set<std::tuple<JobId, Fence, ContentId>> of_attempts_;
+  std::set<JobId> fetched_for_;
+  bool may_have_earlier_copies_ = true;
   Ticket ticket_;
 };
 

@@ -96,12 +96,7 @@ bool JobDeletion::remove(const wire::ForgetJob& request, Done done) {
 
 void JobDeletion::release_trees(const wire::ForgetJob& request, const Done& done) {
   std::vector<ContentId> trees;
-  std::function<void()> finish = ticket_.guard([done] { done(success()); });
   if (const JobRecord* job = cluster_.replicated().known_job(request.job)) {
-    // No record names the copies of its inputs, and other jobs may keep all of its own trees.
-    if (request.everything && !job->description->spec.inputs->empty())
-      finish = ticket_.guard(
-          [this, finish] { storage_.data().collect(DataSets::Need::erasure, finish); });
     if (request.everything) trees = trees_of(*job->description);
     for (const ContentId& tree : job->checkpoint_trees()) trees.push_back(tree);
   }
@@ -109,6 +104,11 @@ void JobDeletion::release_trees(const wire::ForgetJob& request, const Done& done
   storage_.input_pins().unpin_ended();
   execution_.replicator().abandon(request.job, false);  // It must see the pins gone.
   if (request.everything) execution_.ended().discard_job(request.job);
+  std::function<void()> finish = ticket_.guard([done] { done(success()); });
+  // No record names the copies of a job's inputs, and other jobs may keep all of its own trees.
+  if (request.everything && storage_.input_pins().take_fetch(request.job))
+    finish =
+        ticket_.guard([this, finish] { storage_.data().collect(DataSets::Need::erasure, finish); });
   storage_.trees().free(request.job, std::move(trees), std::move(finish), request.everything);
 }
 
