@@ -113,6 +113,12 @@ def test_a_task_with_its_own_file_reads_only_a_few_pages(node):
     assert [(got / name).read_text() for name in names] == [f"{name}\n\n" for name in names]
 
 
+def test_a_deletion_that_empties_the_upper_layer_comes_home(node):
+    write(node, {"a.in": "a", "code": ""})
+    ok(node, "run", "--data", make_set(node.place.base / "set"), "--each-file", "*.in", "--", "rm", "{}")
+    assert not (node.place.work / "a.in").exists()
+
+
 @needs_namespaces
 def test_the_files_of_many_tasks_reach_another_machine(gpl):
     with machines(gpl, 2, names=["entry", "box"]) as (entry, box):

@@ -39,10 +39,13 @@ bool attempt_has(const std::string& attempt, const char* name) {
   return ::access((attempt + "/" + name).c_str(), F_OK) == 0;
 }
 
-/// Whether `work` is a full copy of the job's files, which is empty only if the job deleted them.
-bool has_own_copy(const std::string& attempt) {
-  return attempt_has(attempt, "staged") && attempt_has(attempt, "work") &&
-         !attempt_has(attempt, attempt::AttemptFolder::overlay_name);
+/// Whether `work` started with files, so that it is empty only if the job deleted them.
+bool started_with_files(const std::string& attempt) {
+  if (!attempt_has(attempt, "staged") || !attempt_has(attempt, "work")) return false;
+  if (!attempt_has(attempt, attempt::AttemptFolder::overlay_name)) return true;
+  const auto folder = attempt::AttemptFolder::open(attempt);
+  const auto mark = folder.ok() ? folder.value().staged() : folder.error();
+  return !mark.ok() || !mark.value() || !mark.value()->upper.empty();
 }
 
 /// Puts an empty file in the place of `work`. A later job that has stored this path then fails to
@@ -245,7 +248,7 @@ void EndedAttempts::collect(const LocalAttempt& attempt, const JobRecord& job) {
   const std::string path = attempt::AttemptFolder::path_of(deps_.local.attempts_folder(), fence);
   if (known == nullptr && !may_have_lost_all && mode != StagingMode::none &&
       deps_.staging.made_nothing(fence, layout_of(description.spec).directory) &&
-      (description.tree.empty() || !has_own_copy(path))) {
+      (description.tree.empty() || !started_with_files(path))) {
     deps_.attempts.collected(fence, true);
     return report(fence);
   }
