@@ -543,7 +543,7 @@ takes record+, batch...+)
 	_results_, the chunks are those of a job's output files, and the job's owner may
 	ask; otherwise only peers may. A session has at most 12 such requests open. With
 	_can wait_, the peer responds with _again_ while it sends the same bundle to another
-	such requester, or any to four of them. Response: chunks are, again, or refused.
+	such requester, or bundles to four of them. Response: chunks are, again, or refused.
 
 *30 ask job notes* (job)
 	Peers only. Response: job notes.

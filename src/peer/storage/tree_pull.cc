@@ -17,8 +17,8 @@ constexpr char part_coming = '>';
 constexpr char part_there = '+';
 constexpr Duration ask_fellows_every = milliseconds(50);
 constexpr Duration max_fellow_pause = milliseconds(150);
-constexpr Duration min_patience = milliseconds(500);
-constexpr Duration max_patience = seconds(30);
+constexpr Duration min_decline_timeout = milliseconds(500);
+constexpr Duration max_decline_timeout = seconds(30);
 constexpr std::size_t most_sources = 16;
 /// To each source. An urgent request may have to wait behind them.
 constexpr std::size_t max_background_requests = 2;
@@ -208,7 +208,7 @@ void TreePull::planned(PullPlan parts) {
     return parts.error().code == Code::not_found ? next_holder() : end(parts.error());
   parts_ = std::move(parts).value();
   planned_at_ = site_.loop.now();
-  patient_until_ = planned_at_ + max_patience;
+  waits_until_ = planned_at_ + max_decline_timeout;
   for (const Part& part : parts_) {
     marks_ += part.chunks.empty() ? part_there : part_absent;
     transfer_.all_bytes += part.bytes;
@@ -385,18 +385,18 @@ bool TreePull::can_wait_for(const Part& part) const {
   constexpr std::uint64_t min_shared_bytes = std::uint64_t{1} << 20U;
   constexpr Duration time_to_find_fellows = seconds(2);
   const Moment now = site_.loop.now();
-  return part.bytes >= min_shared_bytes && now < patient_until_ &&
+  return part.bytes >= min_shared_bytes && now < waits_until_ &&
          (has_fellows() || now < planned_at_ + time_to_find_fellows);
 }
 
 /// Slower peers may occupy the sources. A pull that has waited too long for them never waits again.
-void TreePull::renew_patience(Duration latency) {
+void TreePull::extend_wait(Duration latency) {
   constexpr std::int64_t max_requests_awaited = 8;
-  if (site_.loop.now() >= patient_until_) return;
+  if (site_.loop.now() >= waits_until_) return;
   fastest_request_ = std::min(fastest_request_.value_or(latency), latency);
-  patient_until_ =
+  waits_until_ =
       site_.loop.now() + std::clamp(milliseconds(max_requests_awaited * fastest_request_->count_ms),
-                                    min_patience, max_patience);
+                                    min_decline_timeout, max_decline_timeout);
 }
 
 transfer::BundleOrder TreePull::order_part(PeerId peer, std::size_t part) {
@@ -411,10 +411,10 @@ transfer::BundleOrder TreePull::order_part(PeerId peer, std::size_t part) {
           },
           [this, peer, part, can_wait,
            sent_at = site_.loop.now()](const transfer::FetchedBundle& result) {
-            if (!result.no_response) renew_patience(site_.loop.now() - sent_at);
-            can_wait&& result.no_response&& result.no_response->code == Code::busy
-                ? declined(peer, part)
-                : fetched(peer, part, result);
+            if (!result.no_response) extend_wait(site_.loop.now() - sent_at);
+            if (can_wait && result.no_response && result.no_response->code == Code::busy)
+              return declined(peer, part);
+            fetched(peer, part, result);
           },
           part};
 }

@@ -122,7 +122,7 @@ class TreePull {
   transfer::FetchScheduler::Task request(PeerId peer, wire::FetchChunks fetch,
                                          transfer::FetchScheduler::Response respond);
   bool can_wait_for(const Part& part) const;
-  void renew_patience(Duration latency);
+  void extend_wait(Duration latency);
   void declined(PeerId peer, std::size_t part);
   void fetched(PeerId peer, std::size_t part, const transfer::FetchedBundle& result);
   void commit_if_due();
@@ -154,7 +154,7 @@ class TreePull {
   std::optional<Moment> committed_at_;
   wire::Transfer transfer_;
   Moment planned_at_;
-  Moment patient_until_;  ///< see `can_wait_for`
+  Moment waits_until_;  ///< see `can_wait_for`
   std::optional<Duration> fastest_request_;
   std::size_t requests_ = 0;
   bool has_lost_requests_ = false;
