@@ -120,10 +120,22 @@ def test_a_private_directory_stays_private(anywhere):
     assert (anywhere.work / "got/open/keys/inner/a").exists()
 
 
+def test_a_directory_becomes_private_only_if_it_has_nothing_but_the_jobs_files(run):
+    job = ok(run, "submit", "--", "sh", "-c", "mkdir -m 700 early shared; echo | tee early/a > shared/a").strip()
+    ok(run, "wait", job)
+    write(run, {"got/early/a": "\n", "got/shared/other": ""})
+    for name in ("early", "shared"):
+        (run.work / "got" / name).chmod(0o755)
+    ok(run, "get", job, "--into", "got")
+    assert [(run.work / "got" / name).stat().st_mode & 0o777 for name in ("early", "shared")] == [0o700, 0o755]
+
+
 def test_an_input_from_another_job_has_its_empty_directories(anywhere):
-    job = ok(anywhere, "submit", "--", "sh", "-c", "mkdir -p out/empty/too; mkdir -m 700 out/keys").strip()
+    script = "mkdir -p out/empty/too; mkdir -m 700 out/keys; ln -s out link"
+    job = ok(anywhere, "submit", "--", "sh", "-c", script).strip()
     script = "test -d in/empty/too && stat -c %a in/keys"
-    assert ok(anywhere, "run", "--data", f"{job}:out=in", "--", "sh", "-c", script).strip() == "700"
+    for path in ("out", "link"):
+        assert ok(anywhere, "run", "--data", f"{job}:{path}=in", "--", "sh", "-c", script).strip() == "700"
 
 
 def test_directories_keep_their_times_and_empty_ones_come_too(anywhere):

@@ -157,22 +157,42 @@ std::vector<artifact::Entry> TreeChanges::directories_for(
   return directories;
 }
 
-/// A directory that exists keeps its mode. The later steps report any error.
+/// A directory that exists keeps its mode, unless it has only the job's files, as after a download
+/// from the running job. The later steps report any error.
 void TreeChanges::make_private_directories(const std::vector<artifact::Entry>& files) {
   std::vector<artifact::Entry> directories = directories_for(files);
   std::erase_if(directories, [](const artifact::Entry& directory) {
     return directory.mode == 0 || (directory.mode & 0055U) == 0055U;
   });
   if (directories.empty()) return;
-  const auto create = [](const artifact::DeliveryLevel& part) {
+  std::set<std::string> results;
+  for (const auto* rows : {&files_.listed(), &files_.made_directories()})
+    for (const wire::ResultFile& file : *rows) results.insert(file.local_path());
+  const auto narrow = [&](const std::string& path, const std::string& name, std::uint32_t mode) {
+    const posix::Fd directory(
+        ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+    struct stat status = {};
+    if (!directory.valid() || ::fstat(directory.get(), &status) != 0 ||
+        (status.st_mode & 0777U & ~mode) == 0)
+      return;
+    const Result<std::vector<std::string>> names = posix::names_in(directory.get());
+    const auto is_result = [&](const std::string& each) {
+      return results.contains(name + "/" + each);
+    };
+    if (names.ok() && std::ranges::all_of(names.value(), is_result))
+      ::fchmod(directory.get(), status.st_mode & (mode | 07000U));
+  };
+  const auto create = [&](const artifact::DeliveryLevel& part) {
     LocalPaths paths(part.target, part.sparing);
     for (const artifact::Entry& entry : part.entries) {
       if (!lies_in_a_folder(entry.path) || !paths.allows(entry.path + "/")) continue;
       const std::string path = part.target + "/" + entry.path;
-      const auto make = [&] { return ::mkdir(path.c_str(), (entry.mode & 0777U) | 0700U) == 0; };
-      if (!make() && errno == ENOENT &&
-          posix::make_folders(path.substr(0, path.rfind('/')), 0777).ok())
-        make();
+      const std::uint32_t mode = (entry.mode & 0777U) | 0700U;
+      if (::mkdir(path.c_str(), mode) == 0) continue;
+      if (errno == EEXIST)
+        narrow(path, relative_path(stored_path(part.level, entry.path)), mode);
+      else if (posix::make_folders(path.substr(0, path.rfind('/')), 0777).ok())
+        ::mkdir(path.c_str(), mode);
     }
     return artifact::Delivered();
   };

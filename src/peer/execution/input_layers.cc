@@ -75,11 +75,8 @@ class LayerStack {
     // A grid's source has no directory for each task.
     const JobInput part{layer.job, layer.path, layer.name,
                         layer.is_source ? TaskRange{} : layer.tasks};
-    const wire::Results results = counted_results(listed, is_top);
-    add_directories(listed, has_task_directories(listed) ? layer.path
-                                                         : follow_links(layer.path, results.files));
-    Result<SelectedInput> selected =
-        select_input(part, listed.job, results, !is_top || !entries_.empty());
+    Result<SelectedInput> selected = select_input(part, listed.job, counted_results(listed, is_top),
+                                                  !is_top || !entries_.empty());
     if (!selected.ok()) return selected.error();
     for (const artifact::TreeEntry& entry : selected.value().entries) {
       place_entry(entries_, entry);
@@ -118,6 +115,22 @@ class LayerStack {
     wire::Results some;
     for (const wire::ResultFile& file : all.files)
       if (counts_file(listed, file)) some.files.push_back(file);
+    // A later attempt may have put a file in its place.
+    const auto is_replaced = [&](const wire::ResultFile& directory) {
+      const auto key_of = [](const wire::ResultFile& file) {
+        return std::pair(file.task, std::string_view(file.path));
+      };
+      for (std::string_view path = directory.path; !path.empty(); path = ancestor_of(path, 1))
+        if (const auto same =
+                std::ranges::equal_range(all.files, std::pair(directory.task, path), {}, key_of);
+            !same.empty() && !same.front().is_folder)
+          return true;
+      return false;
+    };
+    for (const auto& [key, directory] : listed.listing->directories)
+      if (counts_file(listed, directory) && !is_replaced(directory))
+        some.files.emplace_back(directory).mode =
+            directory.mode == 0 ? 0755 : directory.mode | 0700U;
     for (const wire::MissingFiles& missing : *all.missing) {
       if (!missing.tasks.empty() && !find_task(listed, missing.tasks, TaskFate::counts) &&
           !find_task(listed, missing.tasks, TaskFate::resumed))
@@ -158,17 +171,6 @@ class LayerStack {
           place_entry(entries_, entry);
         }
       }
-  }
-
-  void add_directories(const ListedLayer& listed, const std::string& root) {
-    for (const auto& [key, directory] : listed.listing->directories) {
-      if (!is_at_or_below(directory.path, root) || !counts_file(listed, directory)) continue;
-      artifact::TreeEntry entry =
-          tree_entry_of(directory, name_for(listed, array_task_of(directory.task)) +
-                                       directory.path.substr(root.size()));
-      entry.mode = entry.mode == 0 ? 0755 : entry.mode | 0700U;
-      place_entry(entries_, entry);
-    }
   }
 
   void remove_deleted(const ListedLayer& listed) {

@@ -23,6 +23,30 @@ using FilesByPath = std::map<std::string, const wire::ResultFile*>;
 
 constexpr int max_input_links = 8;
 
+/// The path that `path` leads to through links among the output files, or else `path` itself.
+std::string follow_links(const std::string& path, const std::vector<wire::ResultFile>& files) {
+  std::string current = path;
+  for (int hops = 0; hops < max_input_links; ++hops) {
+    const auto found = std::ranges::find_if(
+        files, [&](const wire::ResultFile& file) { return is_at_or_below(file.path, current); });
+    if (found == files.end()) break;
+    if (found->path != current || !found->is_link || !*found->stored) return current;
+    const std::string& target = (*found->stored)->content;
+    // Tasks whose links disagree are reported by the caller.
+    const auto disagrees = [&](const wire::ResultFile& file) {
+      return file.path == current && (!*file.stored || (*file.stored)->content != target);
+    };
+    if (std::ranges::any_of(files, disagrees)) return current;
+    current = (std::filesystem::path(relative_path(current)).parent_path() / target)
+                  .lexically_normal()
+                  .string();
+    current = stored_path(current);
+    if (current.ends_with('/')) current.pop_back();
+    if (!lies_in_a_folder(current)) break;
+  }
+  return path;
+}
+
 bool have_same_content(const wire::ResultFile& one, const wire::ResultFile& other) {
   if (one.is_folder || other.is_folder) return one.is_folder == other.is_folder;
   return one.is_link == other.is_link && (*one.stored)->content == (*other.stored)->content;
@@ -43,13 +67,17 @@ Error task_conflict(const JobInput& input, const wire::ResultFile& one,
                          (is_node_id(high) ? "node" : "task") + " use its own file names");
 }
 
+bool has_no_file(const std::vector<const wire::ResultFile*>& found) {
+  return std::ranges::all_of(found, &wire::ResultFile::is_folder);
+}
+
 /// Whether the files that `missing` describes can belong to the input.
 bool affects_input(const wire::MissingFiles& missing, const std::string& path,
                    const JobRecord& producer, const std::vector<const wire::ResultFile*>& found) {
   using Cause = wire::MissingFiles::Cause;
   // Without a message, the files are listed, and each has its own reason.
   if (missing.message.empty()) return false;
-  if (found.empty()) return true;
+  if (has_no_file(found)) return true;
   // The dependency's condition has accepted that these tasks never finished.
   if (missing.cause == Cause::interrupted) return false;
   const auto is_of_missing_task = [&](const wire::ResultFile* file) {
@@ -93,7 +121,7 @@ Status check_complete(const JobInput& input, const std::string& path, const JobR
     if (!affects_input(missing, path, producer, found)) continue;
     const bool may_return = missing.cause == Cause::unreachable;
     // A file that was not found may be among the unreachable ones, whatever else is lost.
-    if (may_return && found.empty()) return input_error(Code::busy, input, missing.message);
+    if (may_return && has_no_file(found)) return input_error(Code::busy, input, missing.message);
     if (status.ok() || !may_return)
       status = input_error(may_return ? Code::busy : Code::invalid, input, missing.message);
   }
@@ -103,8 +131,9 @@ Status check_complete(const JobInput& input, const std::string& path, const JobR
 std::string hint_for(const std::string& missing_path, const wire::Results& results) {
   if (missing_path.find_first_of("*?") != std::string::npos)
     return "Name a file or a directory, without wildcards";
-  if (results.files.empty()) return "The job created or changed no files";
-  return "The job has " + counted(results.files.size(), "output file") + ", such as " +
+  const auto count = std::ranges::count(results.files, false, &wire::ResultFile::is_folder);
+  if (count == 0) return "The job created or changed no files";
+  return "The job has " + counted(static_cast<std::size_t>(count), "output file") + ", such as " +
          in_quotes(relative_path(results.files.front().path));
 }
 
@@ -159,29 +188,6 @@ Result<SelectedInput> select_grid_input(const JobInput& input, const JobRecord& 
 }
 
 }  // namespace
-
-std::string follow_links(const std::string& path, const std::vector<wire::ResultFile>& files) {
-  std::string current = path;
-  for (int hops = 0; hops < max_input_links; ++hops) {
-    const auto found = std::ranges::find_if(
-        files, [&](const wire::ResultFile& file) { return is_at_or_below(file.path, current); });
-    if (found == files.end()) break;
-    if (found->path != current || !found->is_link || !*found->stored) return current;
-    const std::string& target = (*found->stored)->content;
-    // Tasks whose links disagree are reported by the caller.
-    const auto disagrees = [&](const wire::ResultFile& file) {
-      return file.path == current && (!*file.stored || (*file.stored)->content != target);
-    };
-    if (std::ranges::any_of(files, disagrees)) return current;
-    current = (std::filesystem::path(relative_path(current)).parent_path() / target)
-                  .lexically_normal()
-                  .string();
-    current = stored_path(current);
-    if (current.ends_with('/')) current.pop_back();
-    if (!lies_in_a_folder(current)) break;
-  }
-  return path;
-}
 
 Error input_error(Code code, const JobInput& input, const std::string& reason) {
   return {code, "cannot use " + in_quotes(relative_path(input.path)) + " from " +

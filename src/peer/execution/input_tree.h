@@ -26,9 +26,6 @@ struct SelectedInput {
 /// of the files or the checkpoint of these tasks.
 void await_copies(wire::Results& results, const std::vector<TaskRange>& tasks);
 
-/// The path that `path` leads to through links among the output files, or else `path` itself.
-std::string follow_links(const std::string& path, const std::vector<wire::ResultFile>& files);
-
 /// Selects the input from `results`, the files of all tasks of `producer`. If the input's path is a
 /// link to another output file or directory, that is selected instead.
 ///
