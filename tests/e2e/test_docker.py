@@ -65,8 +65,6 @@ def test_a_container_gets_only_its_card(run, docker):
     run.env["CUDA_VISIBLE_DEVICES"] = "1"
     job = ("run", "--gpus", "1", *IMAGE, "printenv", "CUDA_VISIBLE_DEVICES")
     refusal = refused(run, *job, code=125)
-    if "'gpl doctor' there has the reason" in refusal:  # The queue had tested the runtime before the job arrived.
-        refusal = run("doctor", text=True).stdout
     assert "NVIDIA Container Toolkit" in " ".join(refusal.split())
     (run.bin / "nvidia-container-runtime-hook").touch(0o755)
     eventually(lambda: run(*job).returncode == 0)  # The queue tests the runtime again after 5 s.
@@ -78,7 +76,8 @@ def test_a_container_gets_only_its_card(run, docker):
                                           (f"{os.uname().nodename}|[name=rootless]", "rootless Docker")])
 def test_an_unsuitable_daemon_is_refused(run, docker, info, reason):
     run.env["DOCKER_FAKE_INFO"] = info
-    assert reason in refused(run, "run", *IMAGE, "true", code=125)
+    for _ in range(2):  # The second job arrives after the queue has tested the runtime.
+        assert reason in refused(run, "run", *IMAGE, "true", code=125)
 
 
 def test_a_worker_does_not_use_docker_by_default(run, docker):

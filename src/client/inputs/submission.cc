@@ -315,7 +315,12 @@ Status Submission::bring_tree(Session& session, const Voice& voice) {
         wire::AskExplanation{std::nullopt, request_.job.requirement});
     if (!said.ok()) return said.error();
     const Explanation& why = said.value().explanation;
-    if (why.verdict == Verdict::never) {
+    // A private queue refuses such a job itself, with the result of its runtime's test.
+    const bool lacks_own_runtime =
+        session.is_private_queue() && !why.peers.empty() &&
+        std::ranges::contains(why.peers.front().fit.reasons, ReasonCode::container_runtime,
+                              &Reason::code);
+    if (why.verdict == Verdict::never && !lacks_own_runtime) {
       Error error =
           refusal({125, headline_without_verdict(why) + suggest_nodes(request_.job, why), why});
       error.message += suggest_other_python(session, request_, why);
