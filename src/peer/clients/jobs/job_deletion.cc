@@ -104,12 +104,16 @@ void JobDeletion::release_trees(const wire::ForgetJob& request, const Done& done
   storage_.input_pins().unpin_ended();
   execution_.replicator().abandon(request.job, false);  // It must see the pins gone.
   if (request.everything) execution_.ended().discard_job(request.job);
-  std::function<void()> finish = ticket_.guard([done] { done(success()); });
   // No record names the copies of a job's inputs, and other jobs may keep all of its own trees.
-  if (request.everything && storage_.input_pins().take_fetch(request.job))
-    finish =
-        ticket_.guard([this, finish] { storage_.data().collect(DataSets::Need::erasure, finish); });
-  storage_.trees().free(request.job, std::move(trees), std::move(finish), request.everything);
+  const bool has_copies = request.everything && storage_.input_pins().take_fetch(request.job);
+  storage_.trees().free(request.job, std::move(trees), ticket_.guard([this, has_copies, done] {
+    has_copies ? erase_copies(done) : done(success());
+  }),
+                        request.everything);
+}
+
+void JobDeletion::erase_copies(const Done& done) {
+  storage_.data().collect(DataSets::Need::erasure, ticket_.guard([done] { done(success()); }));
 }
 
 void JobDeletion::resume_postponed() {

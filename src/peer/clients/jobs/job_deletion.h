@@ -41,6 +41,7 @@ class JobDeletion {
   JobId find_consumer(JobId producer, JobId first) const;
   bool remove(const wire::ForgetJob& request, Done done);
   void release_trees(const wire::ForgetJob& request, const Done& done);
+  void erase_copies(const Done& done);
   void resume_postponed();
   std::string directory() const { return local_.state_folder + "/forget"; }
 
