@@ -1103,7 +1103,7 @@ rule that matches decides:
 . Withheld from a cluster: untracked files that are credentials by their names, such as _.env_,
   or by a private key or token in a settings file of up to 16 KiB. At most 1,000 files are read.
 . Absent from a grid, or a job with several tasks: untracked files that *gpl* has downloaded from a job of
-  the same program, so that a sweep starts fresh. The program is the command's words from its
+  the same program, so that a sweep starts fresh. Your own files that a job changed are sent. The program is the command's words from its
   script or *-m* _MODULE_ on, up to the next option, _KEY_=_VALUE_ or placeholder.
 . Withheld: the directories that a download has created for the results of tasks.
 . Sent: tracked files as they are on disk, untracked files that git does not ignore, and empty

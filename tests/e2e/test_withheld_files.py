@@ -117,6 +117,14 @@ def test_results_go_to_the_next_job_but_a_sweep_starts_fresh(sh):
     assert sh(f"gpl run {AWAY} --grid lr=4 -- sh train.sh --lr={{lr}}").endswith("fresh")
 
 
+def test_a_sweep_gets_the_users_files_that_a_job_has_changed(sh):
+    sh("put a.in one; put z.in kept")
+    sh("put edit.sh 'if [ $1 = --edit ]; then echo more >> a.in; chmod 600 z.in; else cat a.in z.in; fi'")
+    sh(f"gpl run {AWAY} -- sh edit.sh --edit")
+    output = sh(f"gpl run {AWAY} --array 0-1 -- sh edit.sh --read")
+    assert output.count("more") == 2 and output.count("kept") == 2
+
+
 @pytest.mark.parametrize("command, output", [("sh -u ./train.sh", "fresh"), ("env A=1 sh train.sh model=a", "fresh"),
                                              ("sh -u evaluate.sh", "model")])
 def test_a_sweep_recognizes_its_program_by_the_script(sh, command, output):

@@ -70,9 +70,10 @@ std::vector<WantedFile> take_present_files(std::vector<WantedFile>& files,
   std::set<const wire::ResultFile*> taken;
   for (std::size_t i = 0; i < hashes.size(); ++i) {
     const wire::ResultFile& listed = *candidates[i].listed;
-    if (hashes[i] != (*listed.stored)->content ||
-        !adopt_present_file(target, local[i], listed, sparing))
-      continue;
+    if (hashes[i] != (*listed.stored)->content) continue;
+    // The lookup records a file that the job received, which stays the user's after a chmod.
+    if (local[i].mode != listed.mode && sparing.is_known) sparing.is_known(target, local[i]);
+    if (!adopt_present_file(target, local[i], listed, sparing)) continue;
     present.push_back(candidates[i]);
     taken.insert(&listed);
   }

@@ -16,7 +16,8 @@ UntrackedRules::UntrackedRules(const JobDescription& job) : job_(job) {
 }
 
 bool UntrackedRules::is_stale(const artifact::Entry& file) {
-  if (program_.empty() || !delivered_.is_from(file, program_)) return false;
+  if (program_.empty() || !delivered_.is_from(file, program_) || delivered_.has_users_data(file))
+    return false;
   for (std::string_view above = file.path; !(above = ancestor_of(above, 1)).empty();)
     emptied_.emplace(above);
   return true;
