@@ -17,7 +17,7 @@ is on disk when the command returns. You can download files repeatedly. OUTPUT F
 
 A file that is already in the target with the same content is not transferred, and only gets the
 job's mode and time. The directories that the job created keep their times, and empty ones are
-created too. A private one stays private, unless its task still runs, or it exists here with other
+created too. A private one stays private, unless it exists here with other
 files. If the target's file system refuses modes or times, the files arrive without them.
 
 Without a _PATTERN_, files that *--out* named and delivered are skipped, unless they are missing or

@@ -120,6 +120,18 @@ def test_a_private_directory_stays_private(anywhere):
     assert (anywhere.work / "got/open/keys/inner/a").exists()
 
 
+@pytest.mark.parametrize("options", [[], ["--follow"]])
+def test_a_private_directory_of_a_running_job_stays_private(run, options):
+    job = ok(run, "submit", "--", "sh", "-c", "mkdir -m 700 keys; echo > keys/a; echo ready; exec sleep 600").strip()
+    eventually(lambda: "ready" in ok(run, "logs", job))
+    getting = run.start("get", job, *options, "--into", "got")
+    eventually((run.work / "got/keys/a").exists)
+    mode = (run.work / "got/keys").stat().st_mode & 0o777
+    ok(run, "cancel", "--wait", job)
+    getting.communicate()
+    assert mode == 0o700
+
+
 def test_a_directory_becomes_private_only_if_it_has_nothing_but_the_jobs_files(run):
     job = ok(run, "submit", "--", "sh", "-c", "mkdir -m 700 early shared; echo | tee early/a > shared/a").strip()
     ok(run, "wait", job)

@@ -16,6 +16,7 @@
 
 #include "gpl/artifact/write_gate.h"
 #include "gpl/client/run_report.h"
+#include "gpl/client/tree_changes.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
@@ -46,6 +47,7 @@ class JobMirror {
     ++polls_;
     wire::AskResults request = results_so_far(job_.chosen);
     request.attached = has_ended_;
+    request.with_changes = true;
     Result<JobFiles> listing = JobFiles::ask(session_, request, job_.chosen.tasks);
     if (!listing.ok() && !session_.connected()) return listing.error();
     warn_once(listing.ok() ? listing.value().lacking() : listing.error().message);
@@ -216,6 +218,9 @@ class JobMirror {
            path = parent_of(path))
         created_.insert(path);
     const Status made = posix::make_folders(job_.target, 0777);
+    TreeChanges(
+        files, job_.target, job_.sparing, [](const std::string&) { return false; }, false)
+        .make_way(files.entries());
     const Result<artifact::Delivered> delivered =
         made.ok() ? job_.download(files, job_.target, job_.sparing) : made.error();
     // The caller's download cannot know what the last poll has replaced.

@@ -46,6 +46,22 @@ wire::ResultFile result_file(const artifact::Entry& entry, TaskId task) {
   return file;
 }
 
+/// A download must create these before their files.
+std::vector<wire::ResultFile> find_private_directories(const std::string& work,
+                                                       const std::vector<std::string>& paths,
+                                                       const JobLayout& layout, TaskId task) {
+  std::vector<wire::ResultFile> directories;
+  for (const std::string& path : paths) {
+    const std::string names = "/" + path + "/";
+    if (names.ends_with("/__pycache__/") || names.contains("/.git/")) continue;
+    const std::string placed = work + "/" + placed_path(layout.directory, path).value_or(path);
+    if (struct stat status{}; ::lstat(placed.c_str(), &status) == 0 && S_ISDIR(status.st_mode) &&
+                              (status.st_mode & 0055U) != 0055U)
+      directories.push_back(result_file(artifact::entry_of(path, status), task));
+  }
+  return directories;
+}
+
 /// What one asking is about; goes to the pool with the work.
 struct Subject {
   JobId job;
@@ -278,15 +294,21 @@ Result<std::vector<wire::ResultFile>> made_so_far(const artifact::ChunkStore& st
   const auto mark = folder.ok() ? folder.value().staged() : folder.error();
   if (!mark.ok()) return mark.error();
   TreeListings listings(store);
-  const StagedFiles staged(listings, folder.value(), mark.value().value_or(attempt::StagedMark()),
+  // A job without files has no mark.
+  const StagedFiles staged(listings, folder.value(),
+                           mark.value().value_or(attempt::StagedMark{ContentId(), 0}),
                            layout.directory);
+  std::vector<wire::ResultFile> private_directories;
   const auto made = attempt::read_work(path, [&](const std::string& work) {
     artifact::StartMark start = staged.start_mark(work);
     start.was_rewritten = nullptr;  // a listing is polled, and must not read large files
-    return artifact::made_files(work, start, layout.directory);
+    Result<artifact::MadeFiles> found = artifact::made_files(work, start, layout.directory);
+    if (found.ok())
+      private_directories = find_private_directories(work, found.value().folders, layout, task);
+    return found;
   });
   if (!made.ok()) return made.error();
-  std::vector<wire::ResultFile> files;
+  std::vector<wire::ResultFile> files = std::move(private_directories);
   for (const artifact::Entry& entry : made.value().files) files.push_back(result_file(entry, task));
   return files;
 }
