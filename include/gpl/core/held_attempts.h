@@ -40,6 +40,9 @@ struct KeepingTimes {
   Duration silence = seconds(10);   ///< since the state was current, after which nothing begins
   Duration grace = seconds(10);     ///< between SIGTERM and SIGKILL
   Duration kill_time = seconds(5);  ///< after SIGKILL no process is left, or the kernel fails
+  /// The grace period of a job without --grace. `grace` limits it when a lease expires.
+  Duration default_grace = seconds(30);
+  Duration extended_grace = seconds(300);  ///< at most, while such a job writes to its checkpoint
 };
 
 /// End the processes of an attempt: SIGTERM, after `grace` SIGKILL.
