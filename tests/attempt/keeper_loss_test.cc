@@ -192,10 +192,10 @@ TEST_CASE("after a restart of the machine what was made ready behind the mark is
   scene.connect();
   CHECK(std::get<from::Listed>(*std::ranges::find_if(scene.said, [](const auto& said) {
           return std::holds_alternative<from::Listed>(said);
-        })).marks == std::vector{Fence{1, AttemptId{1}, TaskId{2}}});
+        })).marks == std::vector{Fence{1, AttemptId{1}, TaskId{1}}});
   CHECK(scene.outcome(1) == Outcome{Lost{"its machine was restarted"}});
-  REQUIRE(scene.until([&] { return scene.ended.size() >= 2; }));
-  CHECK(scene.ended.rbegin()->first.task == TaskId{1});
+  CHECK(scene.count<from::Running>() <= 1);
+  CHECK(scene.ended.size() == 1);
 }
 
 TEST_CASE("a task whose mark cannot be written does not begin, and may elsewhere") {

@@ -101,7 +101,8 @@ TEST_CASE("an attempt with a lease is ended so that nothing is left of it when t
 TEST_CASE("a long grace period does not outlast the lease") {
   Scene scene;
   JobDescription job = leased(seconds(60));
-  job.spec.stop->emplace().grace = seconds(600);
+  SUBCASE("the default") {}
+  SUBCASE("that of --grace") { job.spec.stop->emplace().grace = seconds(600); }
   scene.run(first, job);
   CHECK(scene.held.end(first));
   CHECK(scene.held.wake_at() == start + seconds(45));
@@ -155,27 +156,69 @@ TEST_CASE("without a word of a peer an attempt of an earlier keeper may have out
   CHECK(held.ended({start, noon}, first, Lost{"killed"}).outlived_lease);
 }
 
-TEST_CASE("tasks of an array begin below a mark that is on disk, which leads as they end") {
-  Scene scene;
-  const auto task = [](std::uint64_t number) { return Fence{0, AttemptId{1}, TaskId{number}}; };
-  JobDescription array;
-  array.shape = Array{{TaskId{0}, TaskId{99}}, std::nullopt};
-  for (std::uint64_t number = 10; number < 20; ++number) scene.held.add(task(number), array);
-  CHECK(scene.held.awaiting_marks().size() == 1);
-  CHECK(scene.held.next_marks() == std::vector{task(12)});
-  CHECK_FALSE(scene.held.may_begin(scene.now, task(10)));
-  scene.held.marked({task(12)});
-  for (const Fence& fence : {task(10), task(11)}) {
-    CHECK(scene.held.awaiting_marks().empty());
-    REQUIRE(scene.held.may_begin(scene.now, fence));
-    scene.held.started(fence, noon);
-    CHECK(scene.held.may_begin(scene.now, task(fence.task.value + 1), &fence).has_value() ==
-          (fence == task(10)));
-    scene.ended(fence, Exited{0});
+namespace {
+
+constexpr Fence array_task(std::uint64_t number) { return {0, AttemptId{1}, TaskId{number}}; }
+
+/// The tasks from 10 on of an array.
+struct ArrayScene : Scene {
+  explicit ArrayScene(OnLoss on_loss = OnLoss::wait) {
+    JobDescription array;
+    array.shape = Array{{TaskId{0}, TaskId{99}}, std::nullopt};
+    array.on_loss = on_loss;
+    for (std::uint64_t number = 10; number < 20; ++number) held.add(array_task(number), array);
   }
-  CHECK(scene.held.awaiting_marks().size() == 1);
-  CHECK_FALSE(scene.held.may_begin(scene.now, task(12)));
-  CHECK(scene.held.next_marks() == std::vector{task(16)});
+  void sync(Duration time) { held.marked(held.next_marks(), time); }
+  void complete(std::uint64_t number, Duration time) {
+    REQUIRE(held.may_begin(now, array_task(number)));
+    held.started(array_task(number), noon);
+    static_cast<void>(held.ended({now, noon + time}, array_task(number), Exited{0}));
+  }
+};
+
+}  // namespace
+
+TEST_CASE("the mark of an array admits only the task whose turn it is") {
+  ArrayScene scene;
+  for (std::uint64_t number = 10; number < 13; ++number) {
+    const Fence task = array_task(number);
+    CHECK(scene.held.awaiting_marks() == std::vector{task});
+    CHECK_FALSE(scene.held.may_begin(scene.now, task));
+    CHECK(scene.held.next_marks() == std::vector{array_task(number + 1)});
+    scene.sync({});
+    CHECK(scene.held.next_marks().empty());
+    CHECK_FALSE(scene.held.may_begin(scene.now, array_task(number + 1), &task));
+    scene.complete(number, {});
+  }
+}
+
+TEST_CASE("the mark runs ahead only while tasks are shorter than two syncs") {
+  ArrayScene scene;
+  scene.sync(milliseconds(10));
+  scene.complete(10, milliseconds(19));
+  CHECK(scene.held.next_marks() == std::vector{array_task(13)});
+  scene.sync(milliseconds(10));
+  scene.complete(11, milliseconds(19));
+  scene.complete(12, milliseconds(19));
+  CHECK(scene.held.next_marks() == std::vector{array_task(17)});
+  scene.sync(milliseconds(10));
+  for (std::uint64_t number = 13; number < 17; ++number) scene.complete(number, milliseconds(20));
+  CHECK(scene.held.next_marks() == std::vector{array_task(18)});
+}
+
+TEST_CASE("one slow sync does not make the mark run ahead") {
+  ArrayScene scene;
+  scene.sync({});
+  scene.sync(seconds(1));
+  scene.complete(10, milliseconds(1));
+  CHECK(scene.held.next_marks() == std::vector{array_task(12)});
+}
+
+TEST_CASE("the mark runs ahead if lost tasks are repeated anyway") {
+  ArrayScene scene(OnLoss::restart);
+  scene.sync({});
+  scene.complete(10, seconds(1));
+  CHECK(scene.held.next_marks() == std::vector{array_task(13)});
 }
 
 TEST_CASE(
@@ -188,7 +231,7 @@ TEST_CASE(
   CHECK(scene.held.awaiting_marks().empty());
   CHECK(scene.held.next_marks().empty());
   scene.held.add({0, second.attempt, TaskId{5}}, array);
-  CHECK(scene.held.next_marks() == std::vector{Fence{0, second.attempt, TaskId{22}}});
+  CHECK(scene.held.next_marks() == std::vector{Fence{0, second.attempt, TaskId{21}}});
 }
 
 }  // TEST_SUITE("held attempts")

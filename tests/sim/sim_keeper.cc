@@ -297,7 +297,8 @@ void SimKeeper::raise_marks() {
                  for (const Fence& mark : marks)
                    marks_[mark.placing()] = std::max(marks_[mark.placing()], mark.task);
                  writes_marks_ = false;
-                 held_->marked(marks);
+                 // As long as `run` waits, so that the marks of short tasks run ahead.
+                 held_->marked(marks, milliseconds(100));
                });
 }
 

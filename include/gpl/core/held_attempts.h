@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -43,6 +44,11 @@ struct KeepingTimes {
   /// The grace period of a job without --grace. `grace` limits it when a lease expires.
   Duration default_grace = seconds(30);
   Duration extended_grace = seconds(300);  ///< at most, while such a job writes to its checkpoint
+
+  /// For a job without --grace.
+  Duration longest_grace(const JobDescription& job) const {
+    return job.checkpoint ? extended_grace : default_grace;
+  }
 };
 
 /// End the processes of an attempt: SIGTERM, after `grace` SIGKILL.
@@ -107,12 +113,12 @@ class HeldAttempts {
   /// keeper that slept through the end of a lease cannot tell when it happened, and says the worse.
   EndedAttempt ended(const Clocks& clocks, const Fence& fence, Outcome outcome);
 
-  /// The marks that are to be raised, each as the first attempt that may not begin: to go to disk
-  /// with the outcomes so far. They leave room for twice as many tasks as have ended since the
-  /// last.
+  /// The marks to raise, each as the first attempt that may not start. An array's mark admits only
+  /// the task whose turn it is. If it runs ahead, as a slot's always does, it admits twice as many
+  /// attempts as have ended since the last sync.
   std::vector<Fence> next_marks() const;
-  /// These are on disk.
-  void marked(const std::vector<Fence>& marks);
+  /// These are on disk, after a sync that lasted `sync_time`.
+  void marked(const std::vector<Fence>& marks, Duration sync_time = {});
   /// Those whose turn it is, but for their mark.
   std::vector<Fence> awaiting_marks() const;
 
@@ -129,21 +135,22 @@ class HeldAttempts {
     bool needs_grant = false;
     bool begun = false;
     Ending ending = Ending::no;
-    bool outlived = false;         ///< it was here when its lease was over
-    bool may_stop_slowly = false;  ///< so its lease can expire while it is being ended
-
-    bool needs_lease_check() const { return ending == Ending::no || may_stop_slowly; }
+    bool outlived = false;           ///< it was here when its lease was over
+    bool is_lease_enforced = false;  ///< `end_leases` has returned it
+    bool tolerates_loss = false;     ///< a loss repeats the task, or ends the whole job
   };
 
   /// Of a placing whose tasks need a mark.
   struct Row {
     TaskId mark;
     std::uint64_t ended = 0;  ///< since it was raised
+    bool runs_ahead = false;
   };
 
   PlacingName slot_of(const Fence& fence) const;
   bool holds_any_of(const PlacingName& placing) const;
   bool is_at_mark(const Fence& fence, const Held& held) const;
+  bool is_short_beside_sync(Duration run_time) const;
   bool awaits_grant(const Fence& fence) const;
   Row row_of(const PlacingName& placing) const;
   std::optional<Moment> over_at(const Held& held) const;
@@ -154,6 +161,7 @@ class HeldAttempts {
   std::optional<Moment> current_;
   std::map<Fence, Held> held_;
   std::map<PlacingName, Row> rows_;
+  std::deque<Duration> sync_times_;  ///< the latest
   std::set<Fence> granted_;
   std::map<PlacingName, std::set<Fence>> slots_;  ///< those that were assigned ahead; none is empty
 };

@@ -110,7 +110,7 @@ bool KeptEnds::step() {
   }
   step_inherited();
   const bool awaits_mark = !keeper_.held.awaiting_marks().empty();
-  has_finished_batch_ = false;
+  has_finished_batch_ = has_settled_ends_ = false;
   take_sync_result();
   sync_journal();
   if (!syncs_.is_busy()) start_batch();
@@ -269,9 +269,14 @@ void KeptEnds::start_batch() {
   const Moment now = clocks_now().now;
   const bool is_retry = keep_again_at_ && *keep_again_at_ <= now;
   const bool needs_marks = !keep_again_at_ && !keeper_.held.awaiting_marks().empty();
-  if (!is_retry && !needs_marks && !(keep_ends_at_ && *keep_ends_at_ <= now)) return;
-  keep_ends_at_.reset();
-  batch_ = Batch{std::exchange(ended_, {}), is_retry};
+  const bool takes_ends = is_retry || (keep_ends_at_ && *keep_ends_at_ <= now);
+  if (!takes_ends && !needs_marks) return;
+  batch_ = Batch{{}, is_retry};
+  // A task that waits for its mark does not also wait for the output of earlier ones.
+  if (takes_ends) {
+    keep_ends_at_.reset();
+    batch_->exits = std::exchange(ended_, {});
+  }
   if (is_retry) {
     keep_again_at_.reset();
     for (auto& [fence, exit] : std::exchange(unkept_, {})) batch_->exits.push_back(std::move(exit));
@@ -297,7 +302,8 @@ void KeptEnds::continue_batch() {
     unsynced.erase(first, unsynced.end());
     return;
   }
-  if (std::exchange(batch_->is_written, true)) return finish_batch(success());
+  if (batch_->written_at) return finish_batch(success());
+  batch_->written_at = clocks_now().now;
   batch_->marks = keeper_.held.next_marks();
   const Status written = journal.commit(batch_->exits, batch_->marks);
   written.ok() ? sync_journal() : finish_batch(written);
@@ -326,8 +332,9 @@ void KeptEnds::take_sync_result() {
 void KeptEnds::finish_batch(const Status& status) {
   const Batch batch = *std::exchange(batch_, std::nullopt);
   has_finished_batch_ = true;
+  has_settled_ends_ = !batch.exits.empty();
   if (status.ok()) {
-    keeper_.held.marked(batch.marks);
+    keeper_.held.marked(batch.marks, clocks_now().now - *batch.written_at);
   } else {
     keep_again_at_ = keep_again_at_.value_or(clocks_now().now + keep_again_after);
     if (!batch.is_retry) keeper_.tell(wire::from_keeper::KeeperNote{status.error().message});
@@ -429,7 +436,7 @@ void KeptEnds::tidy() {
   for (const std::unique_ptr<KeptAttempt>& run : std::exchange(emptied_, {}))
     take_folder_back(*run);
   // Until its end is told a folder may keep its name: most are taken by then, for one rename.
-  if ((batch_ || !ended_.empty()) && !has_finished_batch_) return;
+  if ((batch_ || !ended_.empty()) && !has_settled_ends_) return;
   for (AttemptFolder& folder : keeper_.beginning.folders.put_aside()) {
     keeper_.removal.remove_temp_folder(folder.take_temp_folder());
     remove_folder(*AttemptFolder::fence_of(folder.name()));

@@ -28,7 +28,8 @@ struct KeeperBeginning {
 };
 
 /// How a keeper's attempts have ended, those of the keeper before too: written to the journal, then
-/// told, and kept until the peer discards them. The marks of placings go with the same sync.
+/// told, and kept until the peer discards them. The marks of placings go with the same sync,
+/// or with one of their own if a task waits for them.
 /// One batch is synced at a time, by a SyncProcess. Ends that arrive meanwhile form the next.
 class KeptEnds {
  public:
@@ -116,7 +117,7 @@ class KeptEnds {
     std::vector<KeeperJournal::Exit> exits;
     bool is_retry = false;
     std::vector<std::string> unsynced = {};  ///< attempt directories
-    bool is_written = false;                 ///< to the journal
+    std::optional<Moment> written_at = {};   ///< to the journal
     std::vector<Fence> marks = {};
   };
 
@@ -150,6 +151,7 @@ class KeptEnds {
   bool is_syncing_journal_ = false;
   std::optional<Batch> batch_;
   bool has_finished_batch_ = false;  ///< in the last step
+  bool has_settled_ends_ = false;    ///< that batch had any
   std::map<Fence, Inherited> inherited_;
   std::set<Fence> discarded_;  ///< by earlier keepers; until their directories are restored
   std::set<std::string> former_interpreters_;  ///< the directories of earlier keepers' ones

@@ -111,7 +111,7 @@ void HeldAttempts::inherit(const Fence& fence, const JobDescription& job,
   held.slot = slot;
   if (slot != AttemptId{}) slots_[{fence.epoch, slot}].insert(fence);
   if (job.on_loss == OnLoss::retry) held.lease = effective_lease(job.lease);
-  held.may_stop_slowly = job.spec.stop->has_value();
+  held.tolerates_loss = job.on_loss != OnLoss::wait;
   held.started_at = started_at;
   held.begun = started_at.has_value();
   held_.insert_or_assign(fence, held);
@@ -161,13 +161,11 @@ std::vector<EndProcesses> HeldAttempts::end_leases(Moment now) {
   for (auto& [fence, held] : held_) {
     const std::optional<Moment> over = over_at(held);
     // What has not begun needs a word of the peer to begin.
-    if (!over || !held.started_at) continue;
-    // What was ended before has had its grace, and is gone in time.
-    if (!held.needs_lease_check()) continue;
+    if (!over || !held.started_at || held.is_lease_enforced) continue;
     const Moment kill_at = before(*over, times_.kill_time);
     if (now < before(kill_at, times_.grace)) continue;
     if (held.ending == Ending::no) held.ending = Ending::lease_over;
-    held.may_stop_slowly = false;
+    held.is_lease_enforced = true;
     due.push_back({fence, std::clamp(kill_at - now, milliseconds(0), times_.grace)});
   }
   return due;
@@ -176,7 +174,12 @@ std::vector<EndProcesses> HeldAttempts::end_leases(Moment now) {
 EndedAttempt HeldAttempts::ended(const Clocks& clocks, const Fence& fence, Outcome outcome) {
   const auto entry = held_.find(fence);
   const Held held = entry == held_.end() ? Held{} : entry->second;
-  if (held.needs_mark && held.begun) ++rows_[slot_of(fence)].ended;
+  if (held.needs_mark && held.begun) {
+    Row& row = rows_[slot_of(fence)];
+    ++row.ended;
+    row.runs_ahead = held.tolerates_loss ||
+                     (held.started_at && is_short_beside_sync(clocks.at - *held.started_at));
+  }
   remove(fence);
   switch (held.ending) {
     case Ending::no:
@@ -198,6 +201,12 @@ bool HeldAttempts::is_at_mark(const Fence& fence, const Held& held) const {
   return fence.attempt.value >= row_of({fence.epoch, held.slot}).mark.value;
 }
 
+/// A sync before each such task would about halve the array's rate. The fastest sync counts,
+/// because a busy CPU delays many of them. One of less than a millisecond counts as 0.
+bool HeldAttempts::is_short_beside_sync(Duration run_time) const {
+  return !sync_times_.empty() && run_time.count_ms < 2 * std::ranges::min(sync_times_).count_ms;
+}
+
 HeldAttempts::Row HeldAttempts::row_of(const PlacingName& placing) const {
   const auto row = rows_.find(placing);
   return row != rows_.end() ? row->second : Row();
@@ -214,7 +223,8 @@ std::vector<Fence> HeldAttempts::next_marks() const {
   std::vector<Fence> marks;
   for (const auto& [placing, turn] : turns) {
     const Row row = row_of(placing);
-    const TaskId mark{turn.value + 2 * std::max<std::uint64_t>(row.ended, 1)};
+    const TaskId mark{turn.value +
+                      (row.runs_ahead ? 2 * std::max<std::uint64_t>(row.ended, 1) : 1)};
     if (mark > row.mark) marks.push_back({placing.epoch, placing.attempt, mark});
   }
   for (const auto& [slot, members] : slots_) {
@@ -233,7 +243,10 @@ std::vector<Fence> HeldAttempts::next_marks() const {
 }
 
 /// A row that is dropped is as a new one: nothing of it begins before the next mark.
-void HeldAttempts::marked(const std::vector<Fence>& marks) {
+void HeldAttempts::marked(const std::vector<Fence>& marks, Duration sync_time) {
+  constexpr std::size_t max_sync_times = 32;
+  sync_times_.push_back(sync_time);
+  if (sync_times_.size() > max_sync_times) sync_times_.pop_front();
   std::erase_if(rows_, [&](const auto& row) {
     return !holds_any_of(row.first) && !slots_.contains(row.first);
   });
@@ -256,7 +269,7 @@ std::optional<Moment> HeldAttempts::wake_at() const {
   std::optional<Moment> wake;
   for (const auto& [fence, held] : held_) {
     const std::optional<Moment> over = over_at(held);
-    if (!over || !held.started_at || !held.needs_lease_check()) continue;
+    if (!over || !held.started_at || held.is_lease_enforced) continue;
     const Moment at =
         before(*over, milliseconds(times_.grace.count_ms + times_.kill_time.count_ms));
     wake = std::min(wake.value_or(at), at);
