@@ -579,9 +579,13 @@ letters, digits and *.\_-+*, and cannot start with *-*. *USER* may also contain 
 any other name, define an alias.
 
 In a list, gpl tries the direct addresses first if it has a key, and then the *ssh://*
-addresses in order. The *ssh://* entries of *gpl.toml* are ignored by *gpl worker*, and by
-all commands on a machine where you have a peer. The file can therefore be the same
-everywhere.
+addresses. Each direct address gets a head start of 250 ms over the next. If a login takes over a
+second and that host's sshd sends no greeting, gpl changes to the first host that sends one.
+Only one ssh logs in at a time. A host behind *ProxyJump* or *ProxyCommand* cannot be tested
+in this way, so gpl waits until its ssh fails.
+
+The *ssh://* entries of *gpl.toml* are ignored by *gpl worker*, and by all commands on a machine
+where you have a peer. The file can therefore be the same everywhere.
 
 Your jobs belong to your login on the host, and also to this machine's _client.key_. Names,
 *last*, *all*, singletons, services and spawned results therefore agree through every host of
@@ -619,9 +623,10 @@ Beyond sshd's *MaxSessions* (default: 10), ssh opens a separate connection, whic
 prompt again. A login must finish within 2 minutes.
 
 If the link drops, jobs keep running. A command reconnects for 5 minutes, and *gpl
-forward* without a limit. Output resumes with nothing lost or repeated. *gpl exec* and
-open forwarded connections end. If authentication fails, the command exits instead of
-trying again; *gpl attach JOB* resumes a run.
+forward* without a limit. It may continue through any listed host of the same cluster.
+Output resumes with nothing lost or repeated. *gpl exec* and open forwarded connections
+end. A host at which authentication fails is not tried again. If none is left, the command
+exits; *gpl attach JOB* resumes a run.
 
 The Python package can prompt only for its first connection, and only on a terminal.
 Before you use it in a notebook, run *gpl status* in a terminal to open the shared

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <optional>
@@ -55,7 +56,7 @@ class Asked {
 };
 
 /// A command's conversation with a peer: questions and what is answered to them. When the
-/// connection is lost it connects again by itself, over TCP also to another peer of the cluster,
+/// connection is lost it connects again by itself, over TCP or ssh also to another peer,
 /// and asks anew what is not yet answered. So it does with what the peer puts off (wire::Again). A
 /// peer that says nothing at all while a question is open is asked whether it is there, and taken
 /// for lost when it does not say so.
@@ -124,15 +125,15 @@ class Session {
   /// The version of the peer, as of the latest connection.
   const std::string& peer_version() const { return peer_version_; }
   bool crosses_network() const { return greeted_ && (ssh() || connection_->crosses_network()); }
-  /// Set if the session runs through ssh. No other peer can be reached then.
-  const std::optional<SshHost>& ssh() const { return place_.ssh; }
+  /// The current host, if the session runs through ssh. No peer can be reached directly then.
+  const std::optional<SshHost>& ssh() const { return ssh_; }
   bool is_private_queue() const { return static_cast<bool>(place_.start_peer); }
   /// Whether the peer is a private one that ends with its client.
   bool is_child_peer() const { return place_.is_child_peer; }
   /// Requires `is_private_queue`.
   const std::string& queue_directory() const { return place_.queue_directory; }
   /// Names the job in what is said while the peer is away.
-  void set_job(JobId job) { job_ = job; }
+  void set_job(JobId job);
   /// Never gives up reconnecting from now on.
   void reconnect_forever() { place_.patience_again = longest_duration; }
   /// The socket or address of the peer, for further connections to it.
@@ -154,12 +155,22 @@ class Session {
     Duration put_off;   ///< since its last answer
     posix::Timer ask_again;
   };
+  /// An attempt to reach a place. Several can be in progress, but only one of them runs ssh.
+  struct Dial {
+    Places::Place place;
+    std::optional<net::SecureDialer> dialer;
+    std::optional<SshProbe> probe;
+    bool runs_ssh = false;
+  };
 
   Session(std::unique_ptr<posix::Loop> loop, PeerPlace place, const Voice& voice);
 
   void dial();
+  void log_in(Dial& attempt, SshHost host);
+  void probe(Dial& attempt, const SshHost& host);
+  void abandon_others(const Places::Place& place);
   template <class Socket>
-  void dialed(Result<Socket> socket);
+  void dialed(Places::Place place, Result<Socket> socket);
   void try_next(Error why);
   void refused(Error why);
   void try_later();
@@ -169,6 +180,8 @@ class Session {
   void learn_machines();
   void received(std::string_view payload);
   void greet(wire::Answer& answer);
+  void check_cluster(const wire::Answer& answer);
+  void settle();
   void deliver(std::uint32_t question, wire::Answer&& answer);
   bool may_change_peer() const;
   void change_peer(const wire::Answer& cluster);
@@ -183,7 +196,11 @@ class Session {
   Places places_;
   const Voice& voice_;
   std::optional<net::Dialer> dialer_;
-  std::optional<net::SecureDialer> secure_dialer_;
+  std::list<Dial> dials_;
+  posix::Timer next_dial_;
+  std::optional<SshHost> ssh_;
+  std::string settled_at_;           ///< the name of the latest connection's place
+  std::uint32_t cluster_check_ = 0;  ///< the request that a new ssh host must answer first
   std::optional<SshChannel> ssh_channel_;
   std::optional<net::Connection> connection_;
   std::optional<net::Credentials> local_peer_;

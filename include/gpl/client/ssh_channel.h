@@ -1,11 +1,14 @@
 #pragma once
 
 #include <functional>
+#include <list>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "gpl/client/ssh_host.h"
+#include "gpl/net/dialer.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/foreground_process.h"
 #include "gpl/posix/loop.h"
@@ -47,6 +50,34 @@ class SshChannel {
   posix::Watch readable_;
   posix::Timer deadline_;
   posix::Timer next_display_;
+};
+
+/// Waits for the greeting of a host's sshd. It does not log in, so it never prompts, and many can
+/// run at once. Used on the loop's thread.
+class SshProbe {
+ public:
+  /// Calls `done` once, from the loop; it may destroy the probe. A host that only ssh can reach or
+  /// resolve counts as responding.
+  SshProbe(posix::Loop& loop, const SshHost& host, std::function<void(bool responds)> done);
+  SshProbe(const SshProbe&) = delete;
+  SshProbe& operator=(const SshProbe&) = delete;
+
+ private:
+  struct Attempt {
+    std::optional<net::Dialer> dialer;
+    posix::Fd socket;
+    posix::Watch readable;
+  };
+
+  void connected(Attempt& attempt, Result<posix::Fd> socket);
+  void ended(bool responds);
+  void report_after(Duration delay, bool responds);
+
+  posix::Loop& loop_;
+  std::function<void(bool)> done_;
+  std::list<Attempt> attempts_;  ///< one for each address
+  std::size_t failures_ = 0;
+  posix::Timer report_;
 };
 
 /// Returns true if `descriptor` is a terminal on which an ssh of this process may be prompting. The

@@ -19,6 +19,8 @@ inline constexpr std::string_view remote_gpl_paths =
 /// backslashes, because it passes through a login shell that may be csh or fish.
 class SshHost {
  public:
+  static constexpr int connect_timeout_seconds = 20;
+
   /// Reads the user's settings with `ssh -G`, and adds connection sharing and timeouts where they
   /// have none. Without `may_log_in`, only a shared connection that is already open is used.
   static Result<SshHost> configure(SshAddress address, const std::string& state_directory,
@@ -27,6 +29,8 @@ class SshHost {
   const SshAddress& address() const { return address_; }
   /// The user, host name and port that the user's settings give for it.
   const SshAddress& destination() const { return destination_; }
+  /// Whether ssh connects to the destination as any other program would, without a proxy.
+  bool is_direct() const { return is_direct_; }
   std::vector<std::string> command(const std::string& script) const;
   /// Waits for the script and returns its stdout and stderr. If it fails, they are the message.
   Result<std::string> run(const std::string& script, std::string_view input = {}) const;
@@ -39,6 +43,7 @@ class SshHost {
  private:
   SshAddress address_;
   SshAddress destination_;
+  bool is_direct_ = false;
   std::vector<std::string> arguments_;  ///< "ssh" and its options
 };
 

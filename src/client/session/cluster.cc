@@ -265,23 +265,21 @@ class Search {
     for (const std::string& url : urls) {
       Result<SshAddress> address = SshAddress::parse(url);
       if (!address.ok()) return std::move(address).error();
-      addresses.push_back(std::move(address).value());
+      if (!std::ranges::contains(addresses, address.value()))
+        addresses.push_back(std::move(address).value());
     }
     if (!direct.empty() && has_key_)
       if (Found found = noted(ask_named(joined(direct, ","))); found_or_wrong(found)) return found;
-    Code code = Code::not_found;
-    for (const SshAddress& address : addresses) {
-      Found found = noted(ask_through_ssh(address));
-      if (!found.ok() && found.error().code == Code::unsupported) code = Code::unsupported;
-      if (!found.ok()) continue;
-      if (address != addresses.front())
-        voice_.say(urls.front() + " is unavailable, so this command uses " + address.url() +
-                   (knows_this_device(*found.value())
-                        ? ""
-                        : ". Job names and 'last' may refer to other jobs there"));
-      return found;
-    }
-    return Error{code, tried_};
+    Found found = noted(ask_through_ssh(addresses));
+    if (!found.ok())
+      return Error{found.error().code == Code::unsupported ? Code::unsupported : Code::not_found,
+                   tried_};
+    if (const SshAddress used = found.value()->ssh()->address(); used != addresses.front())
+      voice_.say(urls.front() + " is unavailable, so this command uses " + used.url() +
+                 (knows_this_device(*found.value())
+                      ? ""
+                      : ". Job names and 'last' may refer to other jobs there"));
+    return found;
   }
 
   /// Whether the cluster has recorded this machine's key with the user's newest job.
@@ -292,11 +290,13 @@ class Search {
            !last.value().jobs.front().submitter.device->empty();
   }
 
-  Found ask_through_ssh(const SshAddress& address) const {
-    Result<SshHost> host = SshHost::configure(address, folders_.state, choice_.may_log_in);
-    if (!host.ok()) return std::move(host).error();
+  Found ask_through_ssh(std::vector<SshAddress> hosts) const {
     PeerPlace place;
-    place.ssh = std::move(host).value();
+    place.ssh_hosts = std::move(hosts);
+    place.configure_ssh = [state = folders_.state,
+                           may_log_in = choice_.may_log_in](const SshAddress& host) {
+      return SshHost::configure(host, state, may_log_in);
+    };
     place.patience = {};
     Result<auth::KeyPair> device = client_key_pair(folders_.state);
     if (!device.ok()) return std::move(device).error();

@@ -69,41 +69,40 @@ std::optional<Proof> listed_machine_proof(const std::string& state, const auth::
 }  // namespace
 
 Places::Places(std::vector<std::string> sockets, std::vector<net::PeerAddress> addresses,
-               std::optional<SshAddress> ssh)
+               std::vector<SshAddress> ssh)
     : sockets_(std::move(sockets)), addresses_(std::move(addresses)), ssh_(std::move(ssh)) {}
 
 std::optional<Places::Place> Places::next() {
   if (std::exchange(over_, false)) {
-    next_socket_ = next_address_ = failures_ = refusals_ = 0;
-    numeric_.clear();
+    next_address_ = failures_ = refusals_ = 0;
+    queue_.assign(sockets_.begin(), sockets_.end());
+    queue_.insert(queue_.end(), ssh_.begin(), ssh_.end());
+    if (preferred_) queue_.emplace_front(*std::exchange(preferred_, std::nullopt));
     tried_.clear();
     reasons_.clear();
-    if (ssh_) return current_ = *ssh_;
-    if (preferred_) return current_ = *std::exchange(preferred_, std::nullopt);
   }
-  if (next_socket_ < sockets_.size()) return current_ = sockets_[next_socket_++];
-  while (numeric_.empty() && next_address_ < addresses_.size()) {
-    resolve(addresses_[next_address_++]);
-  }
-  if (!numeric_.empty()) {
-    current_ = std::move(numeric_.front());
-    numeric_.pop_front();
-    return current_;
-  }
-  over_ = true;
-  return std::nullopt;
+  over_ = !has_next();
+  if (over_) return std::nullopt;
+  current_ = std::move(queue_.front());
+  queue_.pop_front();
+  return current_;
+}
+
+bool Places::has_next() {
+  while (queue_.empty() && next_address_ < addresses_.size()) resolve(addresses_[next_address_++]);
+  return !queue_.empty();
 }
 
 void Places::resolve(const net::PeerAddress& address) {
   if (net::is_ssh_link(address)) {
-    if (tried_.insert(net::to_text(address)).second) numeric_.push_back(address);
+    if (tried_.insert(net::to_text(address)).second) queue_.emplace_back(address);
     return;
   }
   Result<std::vector<std::string>> hosts = net::resolve(address.host);
   if (!hosts.ok()) return note(std::move(hosts).error());
   for (std::string& host : hosts.value()) {
     net::PeerAddress numeric{std::move(host), address.port};
-    if (tried_.insert(net::to_text(numeric)).second) numeric_.push_back(std::move(numeric));
+    if (tried_.insert(net::to_text(numeric)).second) queue_.emplace_back(std::move(numeric));
   }
 }
 
@@ -114,6 +113,8 @@ void Places::note(Error why) {
 
 void Places::failed(Error why) {
   if (!at_socket() && is_refusal(why)) ++refusals_;
+  if (const auto* host = std::get_if<SshAddress>(&current_); host != nullptr && is_refusal(why))
+    std::erase(ssh_, *host);
   note(std::move(why));
 }
 
@@ -121,7 +122,11 @@ void Places::settled() {
   over_ = true;
   failures_ = refusals_ = 0;
   reasons_.clear();
-  if (ssh_) return;
+  if (const auto* host = std::get_if<SshAddress>(&current_)) {
+    std::erase(ssh_, *host);
+    ssh_.insert(ssh_.begin(), *host);
+    return;
+  }
   if (at_socket()) {
     only_socket_ = true;
     sockets_ = {std::get<std::string>(current_)};
@@ -152,7 +157,7 @@ void Places::learn(const std::vector<net::PeerAddress>& addresses) {
 }
 
 std::string Places::name() const {
-  if (ssh_) return ssh_->url();
+  if (const auto* host = std::get_if<SshAddress>(&current_)) return host->url();
   if (const auto* address = std::get_if<net::PeerAddress>(&current_)) return net::to_text(*address);
   return std::get<std::string>(current_);
 }

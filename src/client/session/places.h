@@ -56,7 +56,10 @@ struct PeerPlace {
   Duration listen_every = seconds(5);  ///< whether a peer still says something
   /// A session over TCP that lasts longer asks its peer where else it could go on.
   Duration before_learning = seconds(2);
-  std::optional<SshHost> ssh = {};           ///< instead of sockets and addresses
+  std::vector<SshAddress> ssh_hosts = {};  ///< instead of sockets and addresses
+  std::function<Result<SshHost>(const SshAddress&)> configure_ssh = {};  ///< needed for those
+  /// The short ID of the cluster, once it is known. No key proves that ssh hosts share a cluster.
+  std::string cluster = {};
   std::optional<auth::KeyPair> device = {};  ///< identifies this machine through every ssh host
   /// Set for the private queue. Starts its peer unless that is running, and returns whether it did.
   std::function<Result<bool>()> start_peer = {};
@@ -72,15 +75,22 @@ class Places {
   using Place = std::variant<std::string, net::PeerAddress, SshAddress>;
 
   Places(std::vector<std::string> sockets, std::vector<net::PeerAddress> addresses,
-         std::optional<SshAddress> ssh = {});
+         std::vector<SshAddress> ssh = {});
 
   /// The round's next one; nothing: it is over, and the next call begins another. Blocks for as
   /// long as the name servers take.
   std::optional<Place> next();
-  /// The one that `next` gave last did not do.
+  /// Whether a round that has started has another place. Blocks as `next` does.
+  bool has_next();
+  /// Makes a place of this round the current one, if several are being tried.
+  void select(Place place) { current_ = std::move(place); }
+  /// Makes a place whose attempt was abandoned the round's next one.
+  void put_back(Place place) { queue_.push_front(std::move(place)); }
+  /// The current place did not do. An ssh host that refuses is not tried again, because repeated
+  /// logins may lock the account.
   void failed(Error why);
-  /// It did. A socket is from now on the only place: another one has other jobs. An address is the
-  /// first from now on.
+  /// It did. A socket is from now on the only place: another one has other jobs. An address or ssh
+  /// host is the first from now on.
   void settled();
   /// The next round starts with this numeric address.
   void prefer(net::PeerAddress address) { preferred_ = std::move(address); }
@@ -108,14 +118,13 @@ class Places {
 
   std::vector<std::string> sockets_;
   std::vector<net::PeerAddress> addresses_;
-  std::optional<SshAddress> ssh_;
+  std::vector<SshAddress> ssh_;
   std::optional<net::PeerAddress> preferred_;
   bool only_socket_ = false;
   Place current_;
   bool over_ = true;
-  std::size_t next_socket_ = 0;
   std::size_t next_address_ = 0;
-  std::deque<net::PeerAddress> numeric_;  ///< of the name that was resolved last
+  std::deque<Place> queue_;  ///< the round's next places that need no lookup
   std::set<std::string> tried_;
   std::vector<Error> reasons_;  ///< not all of many
   std::size_t failures_ = 0;

@@ -8,6 +8,7 @@
 #include <cassert>
 #include <csignal>
 #include <format>
+#include <ranges>
 
 #include "gpl/auth/device_proof.h"
 #include "gpl/client/job_words.h"
@@ -25,6 +26,11 @@ constexpr Duration longest_backoff = milliseconds(500);
 /// Sites ban addresses that connect to sshd too often.
 constexpr Duration longest_ssh_backoff = seconds(10);
 constexpr Duration dial_limit = seconds(2);
+/// The head start of an address over the next one (RFC 8305 section 5).
+constexpr Duration dial_stagger = milliseconds(250);
+/// Most logins over a shared connection take less, and so cause no probe.
+constexpr Duration probe_delay = seconds(1);
+constexpr Duration probe_stagger = milliseconds(500);
 constexpr Duration hello_limit = seconds(10);
 constexpr Duration silence = seconds(1);  // of waiting that is not worth a word
 constexpr int most_silent_looks = 3;
@@ -105,8 +111,7 @@ void Asked::give_up() {
 Session::Session(std::unique_ptr<posix::Loop> loop, PeerPlace place, const Voice& voice)
     : loop_(std::move(loop)),
       place_(std::move(place)),
-      places_(place_.sockets, place_.addresses,
-              place_.ssh ? std::optional(place_.ssh->address()) : std::nullopt),
+      places_(place_.sockets, place_.addresses, place_.ssh_hosts),
       voice_(voice),
       backoff_(first_backoff) {
   assert(place_.addresses.empty() || place_.proof);
@@ -137,6 +142,12 @@ Asked Session::ask(wire::Question question, Told told, Anew anew) {
       number,
       Outstanding{std::move(question), course, std::move(told), std::move(anew), greeted_, {}, {}});
   return {*this, number};
+}
+
+void Session::set_job(JobId job) {
+  job_ = job;
+  // The number would name another job in another cluster.
+  if (place_.ssh_hosts.size() > 1 && place_.cluster.empty()) learn_peers();
 }
 
 void Session::collect_for(Duration time) {
@@ -249,32 +260,76 @@ void Session::say(std::uint32_t question, wire::Question body) {
   loop_->post([this, question, refused] { deliver(question, wire::Answer(refused)); });
 }
 
+/// Starts the round's next attempt. Earlier ones continue, and the first to connect is used.
 void Session::dial() {
+  next_dial_.cancel();
+  const bool is_alone = dials_.empty();
+  if (!is_alone && !places_.has_next()) return;
   const std::optional<Places::Place> place = places_.next();
   if (!place) return try_later();
-  dialed_at_ = loop_->now();
-  if (place_.ssh) {
-    ssh_channel_.emplace(*loop_, *place_.ssh, connections_ == 0,
-                         [this](Result<posix::Fd> made) { dialed(std::move(made)); });
-    return;
-  }
+  if (is_alone) dialed_at_ = loop_->now();
+  const auto done = [this, place](auto made) { dialed(*place, std::move(made)); };
   if (const auto* socket = std::get_if<std::string>(&*place)) {
-    dialer_ = net::Dialer::unix_socket(*loop_, *socket, dial_limit,
-                                       [this](Result<posix::Fd> made) { dialed(std::move(made)); });
+    dialer_ = net::Dialer::unix_socket(*loop_, *socket, dial_limit, done);
     return;
   }
-  secure_dialer_.emplace(*loop_, std::get<net::PeerAddress>(*place), place_.proof->call(),
-                         dial_limit,
-                         [this](Result<net::SecureSocket> made) { dialed(std::move(made)); });
+  Dial& attempt = dials_.emplace_back(*place);
+  if (const auto* address = std::get_if<net::PeerAddress>(&*place)) {
+    attempt.dialer.emplace(*loop_, *address, place_.proof->call(), dial_limit, done);
+    next_dial_ = loop_->after(dial_stagger, [this] { dial(); });
+    return;
+  }
+  Result<SshHost> host = place_.configure_ssh(std::get<SshAddress>(*place));
+  if (!host.ok()) return dialed<posix::Fd>(*place, std::move(host).error());
+  if (!is_alone) return probe(attempt, host.value());
+  log_in(attempt, std::move(host).value());
+  // A slow ssh may be at a prompt. Only a probe distinguishes that from a dead host.
+  if (places_.has_next())
+    next_dial_ = loop_->after(probe_delay, [this, &attempt] { probe(attempt, *ssh_); });
+}
+
+/// Ends the previous ssh first, so that two never prompt at once.
+void Session::log_in(Dial& attempt, SshHost host) {
+  attempt.runs_ssh = true;
+  ssh_ = std::move(host);
+  ssh_channel_.emplace(
+      *loop_, *ssh_, connections_ == 0,
+      [this, place = attempt.place](Result<posix::Fd> made) { dialed(place, std::move(made)); });
+}
+
+void Session::probe(Dial& attempt, const SshHost& host) {
+  attempt.probe.emplace(*loop_, host, [this, &attempt, host](bool responds) {
+    if (responds) {
+      abandon_others(attempt.place);
+      if (!attempt.runs_ssh) log_in(attempt, host);
+    } else if (!attempt.runs_ssh) {
+      return dialed<posix::Fd>(
+          attempt.place, Error{Code::not_found, host.address().url() + ": sshd does not respond"});
+    }
+    attempt.probe.reset();
+  });
+  next_dial_ = loop_->after(probe_stagger, [this] { dial(); });
+}
+
+/// The others get another attempt if this place fails later.
+void Session::abandon_others(const Places::Place& place) {
+  next_dial_.cancel();
+  for (const Dial& attempt : std::views::reverse(dials_))
+    if (attempt.place != place) places_.put_back(attempt.place);
+  dials_.remove_if([&](const Dial& attempt) { return attempt.place != place; });
 }
 
 template <class Socket>
-void Session::dialed(Result<Socket> socket) {
+void Session::dialed(Places::Place place, Result<Socket> socket) {
+  if (socket.ok()) abandon_others(place);
+  dials_.remove_if([&](const Dial& attempt) { return attempt.place == place; });
+  places_.select(std::move(place));
   if (!socket.ok()) {
-    waited_ =
-        sum(waited_, std::min(ssh() ? SshChannel::timeout : dial_limit, loop_->now() - dialed_at_));
+    const Duration elapsed = loop_->now() - std::exchange(dialed_at_, loop_->now());
+    waited_ = sum(waited_, std::min(ssh() ? SshChannel::timeout : dial_limit, elapsed));
     return try_next(std::move(socket).error());
   }
+  cluster_check_ = 0;
   local_peer_.reset();
   if constexpr (std::is_same_v<Socket, posix::Fd>)
     if (const auto peer = net::peer_credentials(socket.value().get()); peer.ok() && !ssh())
@@ -320,7 +375,7 @@ void Session::refused(Error why) {
 
 void Session::try_later() {
   const Duration patience = connections_ == 0 ? place_.patience : place_.patience_again;
-  if (ssh() && job_ && places_.refused())
+  if (ssh() && job_ && places_.all_refused())
     return give_up({places_.why().code, places_.why().message + ". Reconnect to " +
                                             name_of_job(*job_) + " with 'gpl attach " +
                                             job_argument(*job_) + "'"});
@@ -375,6 +430,8 @@ void Session::learn_peers() {
   cluster_ = ask(wire::AskCluster{}, [this](wire::Answer&& answer) {
     const auto* status = std::get_if<wire::ClusterStatus>(&answer);
     if (status == nullptr) return;
+    place_.cluster = status->cluster;
+    if (ssh()) return;
     std::vector<net::PeerAddress> addresses;
     for (const wire::PeerSummary& peer : status->peers) {
       // A link-local address holds on the link of the peer that told it.
@@ -420,7 +477,8 @@ void Session::received(std::string_view payload) {
                                        ". The peer may run an incompatible version of gpl"});
   }
   if (greeted_) return deliver(message.value().question, std::move(message.value().body));
-  greet(message.value().body);
+  if (cluster_check_ == 0) return greet(message.value().body);
+  if (message.value().question == cluster_check_) check_cluster(message.value().body);
 }
 
 void Session::greet(wire::Answer& answer) {
@@ -433,9 +491,34 @@ void Session::greet(wire::Answer& answer) {
     return refused(Error{Code::io, "the program at " + places_.name() + " is not a gpl peer"});
   }
   if (!hello->is_compatible()) return refused(version_mismatch(*hello, is_private_queue()));
-  hello_deadline_.cancel();
   connection_->set_frame_limit(wire::frame_limit_bytes);
   peer_version_ = hello->version;
+  const auto send = [this](wire::Question request) {
+    connection_->send(wire::encode(wire::ClientMessage{next_question_, std::move(request)}));
+    return next_question_++;
+  };
+  if (place_.device && !hello->challenge->empty())
+    send(wire::ProveDevice{auth::bytes_of(place_.device->public_half),
+                           auth::prove_device(*place_.device, *hello->challenge)});
+  if (!ssh() || place_.cluster.empty() || places_.name() == settled_at_) return settle();
+  cluster_check_ = send(wire::AskCluster{});
+}
+
+void Session::check_cluster(const wire::Answer& answer) {
+  const auto* status = std::get_if<wire::ClusterStatus>(&answer);
+  if (status == nullptr || status->cluster.empty())
+    return try_next({Code::not_found, places_.name() + ": the peer is not ready"});
+  if (status->cluster != place_.cluster)
+    return refused({Code::invalid, "the peer belongs to another cluster"});
+  settle();
+}
+
+void Session::settle() {
+  hello_deadline_.cancel();
+  if (ssh() && connections_ > 0 && places_.name() != settled_at_)
+    voice_.say(settled_at_ + " is unavailable, so this command continues through " +
+               places_.name());
+  settled_at_ = places_.name();
   greeted_ = true;
   ++connections_;
   waited_ = {};
@@ -443,12 +526,8 @@ void Session::greet(wire::Answer& answer) {
   said_waiting_ = false;
   places_.settled();
   const bool uses_tcp = std::holds_alternative<net::PeerAddress>(places_.current());
-  if (uses_tcp && connections_ == 1 && !place_.proof->machines) {
+  if (connections_ == 1 && (uses_tcp ? !place_.proof->machines : place_.ssh_hosts.size() > 1))
     learning_ = loop_->after(place_.before_learning, [this] { learn_peers(); });
-  }
-  if (place_.device && !hello->challenge->empty())
-    say(next_question_++, wire::ProveDevice{auth::bytes_of(place_.device->public_half),
-                                            auth::prove_device(*place_.device, *hello->challenge)});
   for (const auto& [number, asked] : outstanding_) ask_anew(number);
   if (uses_tcp && place_.proof->machines && place_.proof->purpose == auth::Purpose::client)
     learn_machines();
@@ -557,6 +636,7 @@ void Session::give_up(Error error) {
   greeted_ = false;
   listening_.cancel();
   retry_.cancel();
+  next_dial_.cancel();
   hello_deadline_.cancel();
   if (connection_) connection_->close();
 }

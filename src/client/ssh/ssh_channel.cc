@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "gpl/core/text.h"
+#include "gpl/net/address.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/socket.h"
@@ -121,6 +122,42 @@ void SshChannel::finish(Result<posix::Fd> result) {
   // The loop must release the socket before the callback registers it again.
   const auto held = std::make_shared<Result<posix::Fd>>(std::move(result));
   deadline_ = loop_.after({}, [done = done_, held] { done(std::move(*held)); });
+}
+
+SshProbe::SshProbe(posix::Loop& loop, const SshHost& host, std::function<void(bool)> done)
+    : loop_(loop), done_(std::move(done)) {
+  const SshAddress& sshd = host.destination();
+  if (host.is_direct())
+    for (const std::string& address : net::resolve(sshd.host).value_or({})) {
+      Attempt& attempt = attempts_.emplace_back();
+      attempt.dialer = net::Dialer::tcp(
+          loop, {address, sshd.port},
+          [this, &attempt](Result<posix::Fd> socket) { connected(attempt, std::move(socket)); });
+    }
+  report_after(seconds(attempts_.empty() ? 0 : SshHost::connect_timeout_seconds),
+               attempts_.empty());
+}
+
+void SshProbe::connected(Attempt& attempt, Result<posix::Fd> socket) {
+  if (!socket.ok()) return ended(false);
+  attempt.socket = std::move(socket).value();
+  auto watch = loop_.watch(attempt.socket.get(), posix::Ready::read, [this, &attempt] {
+    char first = 0;
+    const ssize_t count = ::read(attempt.socket.get(), &first, 1);
+    if (count < 0 && (errno == EAGAIN || errno == EINTR)) return;
+    attempt.readable.cancel();
+    ended(count > 0);
+  });
+  if (!watch.ok()) return ended(false);
+  attempt.readable = std::move(watch).value();
+}
+
+void SshProbe::ended(bool responds) {
+  if (responds || ++failures_ == attempts_.size()) report_after({}, responds);
+}
+
+void SshProbe::report_after(Duration delay, bool responds) {
+  report_ = loop_.after(delay, [done = done_, responds] { done(responds); });
 }
 
 bool yield_terminal_to_ssh(int descriptor) {

@@ -67,8 +67,10 @@ Result<SshHost> SshHost::configure(SshAddress address, const std::string& state_
   if (has("remotecommand")) add({"-oRemoteCommand=none"});
   if (ssh_setting(settings, "serveraliveinterval") == "0") add({"-oServerAliveInterval=10"});
   // With a jump host, the timeout would include the time spent at its password prompt.
-  if (!has("connecttimeout") && !has("proxyjump") && !has("proxycommand"))
-    add({"-oConnectTimeout=20"});
+  const bool has_proxy = has("proxyjump") || has("proxycommand");
+  if (!has("connecttimeout") && !has_proxy)
+    add({"-oConnectTimeout=" + std::to_string(connect_timeout_seconds)});
+  host.is_direct_ = may_log_in && !has_proxy && !has("bindaddress") && !has("bindinterface");
   if (!has("controlpath"))
     if (const auto path = private_control_path(state_directory, settings))
       add({"-S", *path, "-oControlMaster=auto", "-oControlPersist=600"});
