@@ -90,6 +90,10 @@ today, or both. It must not be in the past. A duration is at most 36,500 days.
 	Remove an unreachable peer from the cluster. Its attempts end as lost, or are retried
 	elsewhere if they have *--on-loss retry* or belong to a service.
 
+	If the cluster has no majority and _PEER_ is its only unreachable voter, the command
+	offers to run *recover* first; see RECOVERY. It fails if you decline, if there is no
+	terminal, or if you may not run *recover* there.
+
 	If any of its attempts holds a lease, removal waits until the lease expires, which
 	takes 3 minutes. Until then the peer is listed as "being removed", or as "given up" in
 	JSON. A change of leader does not cancel the removal, but a response from the peer
@@ -150,6 +154,9 @@ A drain's deadline and maintenance stop a job as its time limit would, with its 
 Any other attempt ends as timed out, with exit code 124, and *--retries* applies. An attempt
 that exits after its *--signal* counts as stopped, whatever its exit code, and a stop that has
 started cannot be called off.
+
+The default grace period is 30 seconds. It is extended to at most 5 minutes while the job
+writes to its checkpoint.
 
 A drain starts the stop at its deadline. Maintenance starts it early enough to end on time,
 except for a job whose time limit ends it first. On any machine, *max_grace* in *gpl.toml*

@@ -55,7 +55,8 @@ Usage: gpl peers [OPTIONS] [drain|resume [PEER] [GPU]]
   resume    let a drained PEER start jobs again
   reserve   keep PEER for some people, or for maintenance; unreserve undoes it
   forget    remove an unreachable PEER. Its running jobs are lost, and so are
-            output files that have no second copy
+            output files that have no second copy. If no job can start
+            without PEER, the command offers to recover first
   recover   continue from this machine's copy of the queue, when so many
             machines are permanently lost that no job can start. Recently
             submitted jobs may be lost, and recently started ones may run again
@@ -135,13 +136,72 @@ std::string peers_fault(const ParsedOptions& options) {
   return "";
 }
 
+bool has_name_or_id(const wire::PeerSummary& peer, const std::string& word) {
+  return peer.view.name == word || hex(peer.id.value) == word;
+}
+
 /// `peer`: its name or its id.
 bool is_only_given_up(client::Session& session, const std::string& peer) {
   const auto status = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
   return status.ok() && std::ranges::any_of(status.value().peers, [&](const auto& each) {
-           return each.state == wire::PeerState::given_up &&
-                  (each.view.name == peer || hex(each.id.value) == peer);
+           return each.state == wire::PeerState::given_up && has_name_or_id(each, peer);
          });
+}
+
+/// Whether the cluster lacks a majority only because of this peer, and the user may recover it.
+bool needs_recovery_without(client::Session& session, const std::string& peer) {
+  if (std::holds_alternative<net::PeerAddress>(session.peer_place())) return false;
+  const auto asked = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
+  if (!asked.ok()) return false;
+  const wire::ClusterStatus& status = asked.value();
+  std::vector<wire::PeerSummary> missing = status.peers;
+  std::erase_if(missing,
+                [](const auto& each) { return each.part != "voter" || is_reachable(each); });
+  return status.leader.empty() && !*status.cannot_recover && status.voters <= 2 &&
+         missing.size() == 1 && has_name_or_id(missing.front(), peer);
+}
+
+std::string queried_machine(const client::Session& session) {
+  return session.ssh() ? session.ssh()->address().host : "this machine";
+}
+
+int recover_cluster(Call& call, const std::string& advice) {
+  const Status done = call.session->do_it(wire::RecoverCluster{});
+  if (!done.ok()) return complain_of_answer(done.error(), *call.session);
+  call.voice.complain(queried_machine(*call.session) +
+                      " is now the leader, using its own copy of the queue. " + advice +
+                      "If you have recently revoked a member or rotated the key, check 'gpl "
+                      "members'");
+  return 0;
+}
+
+int forget_peer(Call& call, const std::string& peer) {
+  client::Session& session = *call.session;
+  const auto request = [&] {
+    const client::NotTaken not_taken(session, nullptr, call.voice);
+    return session.do_it(wire::ForgetPeer{peer});
+  };
+  Status done = request();
+  if (!done.ok() && needs_recovery_without(session, peer)) {
+    const std::optional<std::string> reply = call.voice.prompt(
+        "the cluster has no leader without " + peer + ". Recovery makes " +
+        queried_machine(session) + " the leader. It can lose or repeat the latest jobs, and " +
+        peer + " must really be off. Recover, and remove " + peer + "? [y/N]");
+    if (reply == "y" || reply == "yes") {
+      if (const int code = recover_cluster(call, ""); code != 0) return code;
+      done = request();
+    }
+  }
+  if (!done.ok()) return complain_of_answer(done.error(), session);
+  call.voice.say(
+      !is_only_given_up(session, peer)
+          ? "removed " + printable(peer) +
+                " from the cluster. Find the jobs that it lost with 'gpl status --failed'. "
+                "'gpl rerun --missing JOB' repeats the tasks whose files it stored"
+          : printable(peer) +
+                " will be removed when the leases of its jobs have expired. Jobs with --on-loss "
+                "retry then restart on another peer");
+  return 0;
 }
 
 void say_remaining_jobs(const wire::JobList& list, const client::Voice& voice) {
@@ -216,32 +276,14 @@ int do_peers(Call& call) {
     return usage_error("peers",
                        "with ssh://, name the peer that you mean ('gpl peers' lists them)");
   if (options.rest.front() == "drain") return drain_peer(call, peer, gpu);
-  wire::Question question = wire::ResumePeer{peer, gpu};
-  std::optional<client::NotTaken> not_taken;
-  if (options.rest.front() == "forget") {
-    question = wire::ForgetPeer{peer};
-    not_taken.emplace(*call.session, nullptr, call.voice);
-  }
-  if (options.rest.front() == "recover") question = wire::RecoverCluster{};
-  const Status done = call.session->do_it(question);
-  if (!done.ok()) return complain_of_answer(done.error(), *call.session);
-  if (options.rest.front() == "forget")
-    call.voice.say(
-        !is_only_given_up(*call.session, peer)
-            ? "removed " + printable(peer) +
-                  " from the cluster. Find the jobs that it lost with 'gpl status --failed'. "
-                  "'gpl rerun --missing JOB' repeats the tasks whose files it stored"
-            : printable(peer) +
-                  " will be removed when the leases of its jobs have expired. Jobs with --on-loss "
-                  "retry then restart on another peer");
+  if (options.rest.front() == "forget") return forget_peer(call, peer);
   if (options.rest.front() == "recover")
-    call.voice.complain(
-        (call.session->ssh() ? call.session->ssh()->address().host : "this machine") +
-        " is now the leader, using its own copy of the queue. If that copy was out of "
-        "date, some jobs will run again. Other peers rejoin when they return. Remove those that "
-        "will not with 'gpl peers forget PEER'. If you have recently revoked a member or rotated "
-        "the key, check 'gpl members'");
-  return 0;
+    return recover_cluster(
+        call,
+        "If that copy was out of date, some jobs will run again. Other peers rejoin when they "
+        "return. Remove those that will not with 'gpl peers forget PEER'. ");
+  const Status done = call.session->do_it(wire::ResumePeer{peer, gpu});
+  return done.ok() ? 0 : complain_of_answer(done.error(), *call.session);
 }
 
 }  // namespace

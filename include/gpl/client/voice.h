@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -18,6 +19,9 @@ class Voice {
   void say(std::string_view line) const;
   /// What went wrong: quiet or not.
   void complain(std::string_view line) const;
+  /// Prints the question and returns the typed line, trimmed and in lower case. Returns nothing
+  /// unless this process is in the foreground of a terminal.
+  std::optional<std::string> prompt(std::string_view question) const;
 
   /// Whether a person looks on who wants to see how far things are.
   bool shows_progress() const;

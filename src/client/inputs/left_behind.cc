@@ -4,9 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <csignal>
-#include <cstdio>
 #include <filesystem>
 #include <format>
 
@@ -72,8 +70,7 @@ Status record_answer(const std::string& source, const std::string& path, bool se
 
 void offer_to_start_again(const Outcome& outcome, const std::string& source, const Voice& voice) {
   const auto* exited = std::get_if<Exited>(&outcome);
-  if (exited == nullptr || ::tcgetpgrp(STDIN_FILENO) != ::getpgrp() || ::isatty(STDERR_FILENO) == 0)
-    return;
+  if (exited == nullptr || exited->withheld->empty()) return;
   // The worker has chosen this text.
   const std::string& path = *exited->withheld;
   const std::string stored = stored_path(path);
@@ -83,12 +80,9 @@ void offer_to_start_again(const Outcome& outcome, const std::string& source, con
       !exists(std::filesystem::symlink_status(source + "/" + place, missing)) ||
       split_level(stored).level > find_project_levels(source))
     return;
-  (void)posix::write_all(
-      STDERR_FILENO,
-      std::format("gpl: send '{}' to jobs, hide it from them, or quit? [s/h/Q] ", printable(path)));
-  std::array<char, 256> typed{};
-  if (std::fgets(typed.data(), typed.size(), stdin) == nullptr) return;
-  const std::string answer = to_lower(trimmed(typed.data()));
+  const std::string answer =
+      voice.prompt(std::format("send '{}' to jobs, hide it from them, or quit? [s/h/Q]", path))
+          .value_or("q");
   const bool sends = has_word("s send y yes", answer);
   if (!sends && !has_word("h hide", answer)) return;
   const bool is_once = sends && needs_data_option(source, place);

@@ -213,8 +213,12 @@ class GiveUpAnswer : public AnsweringWith<PeersContext> {
       return answer(wire::Done{});
     const bool may_be_gone =
         !context().mesh.is_linked(peer_) && peer_ != context().local.identity.peer;
-    const bool is_led = context().replicated.consensus().facts().leader != PeerId{};
-    if (!is_led && !can_wait_) return refuse_unled("");
+    const ConsensusFacts facts = context().replicated.consensus().facts();
+    const bool is_led = facts.leader != PeerId{};
+    // No election can succeed without one of at most two voters.
+    const bool blocks_election =
+        facts.voters.size() <= 2 && may_be_gone && std::ranges::contains(facts.voters, peer_);
+    if (!is_led && (!can_wait_ || blocks_election)) return refuse_unled("");
     if (!is_led || peer->is_given_up || (!peer->down_at && may_be_gone && can_wait_)) {
       again_ = context().local.loop.after(look_again, [this] { look(); });
       return;
