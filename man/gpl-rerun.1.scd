@@ -69,6 +69,7 @@ above, so pass *--as-it-was* to change an option but not the code.
   data of the same name is replaced.
 - *--gpus 0* drops all GPU options. An empty *--on*, *--gpu-model*, *--name* or *--notify*
   removes that option.
+- An *--on* whose machine has left the cluster is dropped, unless you pass *--allow-pending*.
 - *--image* and *--environment* replace each other, and so do *--same-path* and *--no-same-path*.
 - *--array* %_N_ changes only the limit. For a grid or *--each-line*, a range selects among the
   job's tasks. For any other job, it gives the new task numbers.
@@ -103,8 +104,9 @@ Change the options that only services have with *gpl-serve*(1).
 	Start each task from its newest checkpoint: that of _JOB_, or else of the job that _JOB_
 	reran, and so on. The *--out* files that it holds become results of the new job too.
 	Without any checkpoint, the job starts as _JOB_ did. The rerun is rejected if the
-	checkpoint was lost. If _JOB_ had no *--checkpoint*, pass one: the new job starts with
-	the matching output files. Otherwise, such a job that depends on another _JOB_ starts over.
+	checkpoint was lost, or an input from another job. Name that job too, to create the input
+	again. If _JOB_ had no *--checkpoint*, pass one: the new job starts with the matching
+	output files. Otherwise, such a job starts over if it is a stage of a resumed pipeline.
 
 *--generation* _WHICH_
 	With *--resume*, *previous* takes the checkpoint before the *latest* one, for example

@@ -61,12 +61,36 @@ void say_which_files(const Call& call, const std::vector<client::ChosenJob>& as_
   }
 }
 
-/// A later stage without a checkpoint starts over when the jobs before it resume.
+bool has_checkpoint(const client::ChosenJob& chosen) {
+  return chosen.job.description && chosen.job.description->checkpoint;
+}
+
+bool waits_for(const wire::JobSummary& job, JobId other) {
+  return job.description && std::ranges::contains(job.description->after, other, &Dependency::job);
+}
+
+/// A stage without a checkpoint starts over when other stages of its pipeline resume.
 bool should_resume(const Call& call, const wire::JobSummary& job) {
   if (!call.options.has("resume")) return false;
   return !job.description || job.description->checkpoint || call.options.has("checkpoint") ||
          std::ranges::none_of(call.jobs, [&](const client::ChosenJob& other) {
-           return std::ranges::count(job.description->after, other.job.id, &Dependency::job) > 0;
+           return waits_for(job, other.job.id) ||
+                  (waits_for(other.job, job.id) && std::ranges::any_of(call.jobs, has_checkpoint));
+         });
+}
+
+/// Whether the job's --on names a machine that has left the cluster, and no option settles that.
+/// `cluster` is requested when it is first needed.
+bool has_stale_pin(Call& call, const wire::JobSummary& job,
+                   std::optional<Result<wire::ClusterStatus>>& cluster) {
+  if (!job.description || job.description->requirement.on.empty() || call.options.has("on") ||
+      call.options.has("allow-pending") || (job.description->allow_pending && !job.started_at))
+    return false;
+  if (!cluster) cluster = call.session->ask_for<wire::ClusterStatus>(wire::AskCluster{});
+  return cluster->ok() && !*cluster->value().is_incomplete &&
+         std::ranges::none_of(cluster->value().peers, [&](const wire::PeerSummary& peer) {
+           return peer.state != wire::PeerState::given_up &&
+                  is_meant(job.description->requirement.on, peer.view);
          });
 }
 
@@ -121,7 +145,7 @@ Result<JobId> submit_one_rerun(Call& call, const jobspec::Rerun& again, const Re
       std::ranges::count(again.job.description->spec.secrets, environment_secret) > 0)
     return Error{Code::unsupported,
                  "its variables are not kept. Submit it again with sbatch or srun"};
-  if (changes.empty() && !again.uses_current_files && again.producers.empty() &&
+  if (changes.empty() && !again.uses_current_files && again.producers.empty() && !again.drops_pin &&
       again.generation == Generation::latest && again.continues == again.job.id) {
     const Result<JobId> job = jobspec::submit_unchanged(*call.session, again, call.voice);
     return job.ok() ? job : rejected(job.error());
@@ -190,6 +214,7 @@ int rerun(Call& call) {
   std::vector<client::ChosenJob> as_now;
   std::vector<client::ChosenJob> as_then;
   jobspec::Reruns reruns;
+  std::optional<Result<wire::ClusterStatus>> cluster;
   jobspec::sort_for_rerun(call.jobs);
   Json made = Json::array();
   int code = 0;
@@ -212,6 +237,7 @@ int rerun(Call& call) {
     const std::vector<JobId>& parts = reruns[old.job.id];
     again.continues = parts.empty() ? old.job.id : parts.back();
     again.producers = new_producers(old.job, reruns);
+    again.drops_pin = has_stale_pin(call, old.job, cluster);
     const Result<JobId> job =
         after.ok() ? submit_one_rerun(call, again, changes,
                                       as_now.empty() ? call.voice : client::Voice(true))
@@ -223,14 +249,13 @@ int rerun(Call& call) {
     if (!job.ok()) {
       code = complain_of_answer(
           {Code::unsupported, name_of_job(old.job.id) + ": " + job.error().message}, *call.session);
-      if (old.job.description && !old.job.description->requirement.on.empty() &&
-          !call.options.has("on"))
-        call.voice.say(
-            "note: a rerun keeps the job's --on. Pass another, or --on '' for any machine");
       if (code == exit_failed) break;
       continue;
     }
     std::copy(first, next, std::back_inserter(is_anew ? as_now : as_then));
+    if (again.drops_pin)
+      call.voice.say(old.job.description->requirement.on + " has left the cluster, so " +
+                     name_of_job(job.value()) + " may run on any machine");
     report_checkpoint(call, old.job, job.value());
     jobspec::warn_of_dropped_dependency(*call.session, old.job, reruns, call.voice);
     reruns[old.job.id].push_back(job.value());

@@ -19,6 +19,7 @@ struct Rerun {
   Reruns producers = {};  ///< the jobs of its inputs that are rerun with it
   JobId continues =
       {};  ///< if it has only some of the tasks: the job, or the rerun of its other ones
+  bool drops_pin = false;  ///< its --on names a machine that has left the cluster
 };
 
 /// Returns the job options among those of `gpl rerun`, with `command` as `rest`.
@@ -33,6 +34,7 @@ Result<JobRequest> apply_changes(JobRequest request, const cli::ParsedOptions& c
                                  const Rerun& rerun);
 
 /// Uploads the current files, or only those that the changes add to the original ones, and submits.
+/// Like `submit_unchanged`, it refuses to resume a job that needs lost files.
 Result<JobId> submit_rerun(client::Session& session, JobRequest request, const Rerun& rerun,
                            const Surroundings& around, const client::Voice& voice);
 

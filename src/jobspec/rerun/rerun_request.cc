@@ -7,10 +7,13 @@
 #include <utility>
 
 #include "gpl/client/callers_python.h"
+#include "gpl/client/fetch.h"
 #include "gpl/client/fetch_attachment.h"
+#include "gpl/client/job_words.h"
 #include "gpl/client/private_queue.h"
 #include "gpl/config/caller_variables.h"
 #include "gpl/core/job_fields.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/packed_environment.h"
 #include "gpl/jobspec/ignored_options.h"
 #include "gpl/jobspec/input_warnings.h"
@@ -60,6 +63,10 @@ void keep_input_conditions(const Rerun& rerun, const std::function<bool(const Jo
   }
 }
 
+bool names_job_of(const client::DataWish& wish, const JobInput& input) {
+  return wish.job == client::selector_of(input) || wish.job == std::to_string(input.job.value);
+}
+
 /// A new --after replaces the condition on an input's job.
 void keep_input_conditions(client::Session& session, const Rerun& rerun, JobRequest& request) {
   std::set<JobId> named;
@@ -67,14 +74,75 @@ void keep_input_conditions(client::Session& session, const Rerun& rerun, JobRequ
     for (const client::ChosenJob& chosen : client::choose_jobs(session, {name}, {}).value_or({}))
       named.insert(chosen.job.id);
   const auto is_kept = [&](const JobInput& input) {
-    const auto names_it = [&](const client::DataWish& wish) {
-      return wish.job == client::selector_of(input) || wish.job == std::to_string(input.job.value);
-    };
+    const auto names_it = [&](const client::DataWish& wish) { return names_job_of(wish, input); };
     return !named.contains(input.job) &&
            (std::ranges::contains(*request.job.spec.inputs, input.job, &JobInput::job) ||
             std::ranges::any_of(request.data, names_it));
   };
   keep_input_conditions(rerun, is_kept, request.job.after);
+}
+
+/// Whether the missing files are those of a task that is rerun.
+bool concerns_rerun(const wire::MissingFiles& missing, const Rerun& rerun) {
+  return rerun.tasks.empty() || std::ranges::any_of(missing.tasks, [&](const TaskRange& ids) {
+           const TaskRange lost = array_tasks_of(ids);
+           return std::ranges::any_of(rerun.tasks, [&](const TaskRange& each) {
+             return each.first <= lost.last && lost.first <= each.last;
+           });
+         });
+}
+
+/// In a case of doubt, this returns false, and the worker decides.
+bool is_input_lost(const JobInput& input, const client::JobFiles& files, const Rerun& rerun) {
+  using Cause = wire::MissingFiles::Cause;
+  if (std::ranges::contains(files.missing(), Cause::unreachable, &wire::MissingFiles::cause))
+    return false;
+  bool has_whole_copy = false;
+  bool lacks_listed_file = false;
+  for (const wire::ResultFile& file : files.listed()) {
+    const std::optional<wire::StoredFile>& stored = *file.stored;
+    if (!stored || !is_at_or_below(file.path, input.path)) continue;
+    if (!stored->unavailable.empty()) lacks_listed_file = true;
+    if (file.path == input.path || stored->is_from_checkpoint) has_whole_copy = true;
+  }
+  return std::ranges::any_of(files.missing(), [&](const wire::MissingFiles& missing) {
+    return missing.cause == Cause::lost && (!*input.is_by_task || concerns_rerun(missing, rerun)) &&
+           (missing.message.empty() ? lacks_listed_file : !has_whole_copy);
+  });
+}
+
+Status check_resumed_inputs(client::Session& session, const Rerun& rerun,
+                            const std::function<bool(const JobInput&)>& is_kept) {
+  if (!rerun.resumes || !rerun.job.description) return success();
+  for (const JobInput& input : *rerun.job.description->spec.inputs) {
+    if (!is_kept(input)) continue;
+    const auto files =
+        client::JobFiles::ask(session, {input.job, std::nullopt, false, true}, *input.tasks);
+    if (files.ok() && is_input_lost(input, files.value(), rerun))
+      return Error{
+          Code::not_found,
+          "its input " + in_quotes(relative_path(input.path)) + " from " + name_of_job(input.job) +
+              " was lost with a machine that left the cluster. To create it again and "
+              "resume, run 'gpl rerun --resume " +
+              client::job_argument(input.job) + " " + client::job_argument(rerun.job.id) + "'"};
+  }
+  return success();
+}
+
+Status check_unsaved_files(client::Session& session, const Rerun& rerun) {
+  using Cause = wire::MissingFiles::Cause;
+  const auto files = client::JobFiles::ask(session, {rerun.job.id, std::nullopt, false, true});
+  const auto is_gone = [&](const wire::MissingFiles& missing) {
+    return (missing.cause == Cause::lost || missing.cause == Cause::interrupted) &&
+           !missing.message.empty() && concerns_rerun(missing, rerun);
+  };
+  if (!files.ok() || std::ranges::none_of(files.value().missing(), is_gone)) return success();
+  return Error{
+      Code::not_found,
+      std::string("its unsaved files are on a machine that is unreachable or has left "
+                  "the cluster. ") +
+          (rerun.job.description->checkpoint ? "Omit --generation to resume from its checkpoint"
+                                             : "Omit --resume to start again")};
 }
 
 /// The current files include the batch script. The job's options stay as they were.
@@ -107,6 +175,7 @@ Result<JobRequest> original_request(client::Session& session, const Rerun& rerun
   for (const FieldUse use : {FieldUse::rerun, FieldUse::rerun_merged})
     copy_fields(use, *rerun.job.description, job);
   job.after = rerun.after;
+  if (rerun.drops_pin) job.requirement.on.clear();
   if (job.checkpoint) {
     job.checkpoint->rerun_of = rerun.job.id;
     job.checkpoint->resumes = rerun.resumes;
@@ -152,8 +221,18 @@ Result<JobId> submit_rerun(client::Session& session, JobRequest request, const R
                            const Surroundings& around, const client::Voice& voice) {
   warn_of_ignored_options(request, RunMode::detached);
   keep_input_conditions(session, rerun, request);
-  if (const auto& wish = request.job.checkpoint; wish && *wish->generation == Generation::unsaved)
+  const auto is_kept = [&](const JobInput& input) {
+    return std::ranges::contains(*request.job.spec.inputs, input) ||
+           std::ranges::any_of(request.data, [&](const client::DataWish& wish) {
+             return wish.name == input.name && names_job_of(wish, input);
+           });
+  };
+  if (Status usable = check_resumed_inputs(session, rerun, is_kept); !usable.ok())
+    return usable.error();
+  if (const auto& wish = request.job.checkpoint; wish && *wish->generation == Generation::unsaved) {
+    if (Status usable = check_unsaved_files(session, rerun); !usable.ok()) return usable.error();
     request.job.after.push_back({rerun.job.id, After::any});
+  }
   if (!rerun.uses_current_files)
     return submit_with_original_files(session, request, rerun, around, voice);
   if (Status taken = take_current_script(request, voice); !taken.ok()) return taken.error();
@@ -172,11 +251,14 @@ Result<JobId> submit_rerun(client::Session& session, JobRequest request, const R
 
 Result<JobId> submit_unchanged(client::Session& session, const Rerun& rerun,
                                const client::Voice& voice) {
+  const auto is_kept = [](const JobInput&) { return true; };
+  if (Status usable = check_resumed_inputs(session, rerun, is_kept); !usable.ok())
+    return usable.error();
   const client::NotTaken not_taken(session, nullptr, voice);
   const Result<RequestId> id = client::draw_request_id();
   if (!id.ok()) return id.error();
   std::vector<Dependency> after = rerun.after;
-  keep_input_conditions(rerun, [](const JobInput&) { return true; }, after);
+  keep_input_conditions(rerun, is_kept, after);
   wire::RerunJob request{
       id.value(), rerun.job.id, false, rerun.tasks, after, client::enclosing_job(), rerun.resumes};
   request.shell = client::shell_for(session);
