@@ -11,7 +11,8 @@ gpl-cancel - cancel queued or running jobs
 # DESCRIPTION
 
 A cancelled job that is still queued never starts. If it is running, all its processes
-receive SIGTERM, including those that daemonized, and SIGKILL 10 seconds later. *gpl
+receive SIGTERM, including those that daemonized. SIGKILL follows after the job's grace
+period; see *--grace* in *gpl-run*(1). Cancel the job a second time to kill it at once. *gpl
 status* shows which signal ended it. A cancelled job is not retried, regardless of
 *--retries*.
 

@@ -45,6 +45,9 @@ variables of *--env* and *--env-file*.
 *gpu_idle_limit* = "_DUR_"
 	Same as *--gpu-idle-limit*. A service cannot have it.
 
+*stall_limit* = "_DUR_"
+	Same as *--stall-limit*. A service cannot have it.
+
 *preemptible* = true|false
 	Same as *--preemptible*. A service cannot have it.
 

@@ -22,7 +22,8 @@ prefixed with [node0], [node1] and so on.
 prints one rank.
 
 If a rank or a launcher fails, all processes receive SIGTERM, and SIGKILL after
-*--grace*. Ranks that torchrun restarts under --max-restarts are an exception. The job reports
+*--grace*, or without it after 10 seconds or more.
+Ranks that torchrun restarts under --max-restarts are an exception. The job reports
 the rank that failed first and takes its outcome, regardless of the launcher's exit code.
 
 *--retries* and *--on-loss* apply to all nodes together. Ctrl-C cancels the job. SIGUSR1

@@ -137,7 +137,7 @@ Annotations
 	the worker to consolidate nodes.
 
 Grace period
-	120 seconds, in which an evicted worker hands back its jobs.
+	10 minutes, in which an evicted worker hands back its jobs.
 
 The worker runs in the container named *worker*, or else in the first one. The template
 overrides the defaults above, and options override the template. gpl always sets the

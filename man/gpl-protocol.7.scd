@@ -432,8 +432,9 @@ is preemptible?+)
 	explained. Without a job, access rules and the quota's limits for each job apply only if
 	_is preemptible_ is present.
 
-*12 cancel job* (job, tasks?)
-	Response: done, also if the job was already cancelled.
+*12 cancel job* (job, tasks?, kills+)
+	Response: done, also if the job was already cancelled. With _kills_, tasks that were
+	already cancelled get SIGKILL at once. A client clears it when it repeats the request.
 
 *13 hold job* (job, locks+)
 	_Locks_ is as in hold. Response: done.
@@ -1045,12 +1046,13 @@ as lost otherwise.
 	are further tasks of the same assignment, to be started in the same way. Those
 	that are not due to start soon are dropped when the connection ends.
 
-*2 end* (attempt, only waiting, kind+, revokes+)
+*2 end* (attempt, only waiting, kind+, revokes+, kills+, is stalled+)
 	Terminates an attempt with SIGTERM and then SIGKILL. Kinds: prompt (at most 10 s
 	apart), with grace (the job's own time), with warning (its signal first). An attempt that
 	has not started never will. With _only waiting_, an attempt that has started or is
 	about to start is left alone. If _revokes_ names a job, an unknown attempt is recorded
-	as a cancelled one of that job.
+	as a cancelled one of that job. _Kills_ sends SIGKILL at once. With _is stalled_, the keeper
+	logs the attempt's Python stacks, and then ends it as timed out.
 
 *3 forget* (attempt)
 	The cluster has recorded the attempt's outcome or does not need it. The keeper
@@ -1380,7 +1382,7 @@ encoded like a message. The field _at_ is the time at which the command was crea
 	_took_ their total duration on the peer's clock. _Delay_ is the time from the end of the
 	last one to _at_, if the peer was down or cut off meanwhile. That time is not charged.
 
-*5 cancel* (job, tasks?, at, by+)
+*5 cancel* (job, tasks?, at, by+, kills+)
 	As cancel job. Here and below, the actor _by_ is recorded in the job oversight.
 
 *6 hold* (job, at, by+, locks+)
@@ -1546,6 +1548,10 @@ keeps+, older was+, older?+)
 	Adds a job that has ended elsewhere, and whose results the submitter's peer holds.
 	Assignments count from 1, and get new numbers. Further commands with the same _request_ add
 	rows, until all tasks have ended. Refused if _id_ is taken.
+
+*41 set silence* (placing, is silent, at)
+	Records whether a node of a gang has been silent for the job's stall limit. Each worker
+	stops its node once all are silent.
 
 # FUNCTIONS
 
@@ -1953,7 +1959,7 @@ is pattern+, generation+)
 	With _is pattern_, _folder_ is a glob or a dot, and a checkpoint has only the changes.
 	_Generation_ is latest, previous or unsaved.
 
-*stop options* (grace?, signal, lead, target)
+*stop options* (grace?, signal, lead, target, stall limit?+)
 	_Signal_, unless it is 0, is sent _lead_ before SIGTERM. _Target_ is usual, or in a batch
 	script one of batch shell, steps and full.
 
@@ -2195,8 +2201,8 @@ is ephemeral+)
 
 *signalled* (signal, core dumped, exceeded?+)
 
-*timed out* (signal, gpu idle limit+, eviction+)
-	_Eviction_ is a cause, as in evict. It and _gpu idle limit_ are 0 if the time limit ended
+*timed out* (signal, gpu idle limit+, eviction+, stall limit+)
+	_Eviction_ is a cause, as in evict. It and the two limits are 0 if the time limit ended
 	the attempt.
 	_Signal_ is the signal that killed the process, or 0 if it exited by itself when
 	asked to.

@@ -342,8 +342,8 @@ has the list *jobs*. Otherwise it has these keys:
 	is null if the job had no limit. See LIMITS in *gpl-worker*(1).
 
 	A job that was stopped for idle GPUs has the kind *timed out* and the *reason*
-	*GPU idle limit*. The *reason* is *drain* or *maintenance* for the STOPPED JOBS of
-	*gpl-peers*(1).
+	*GPU idle limit*. After *--stall-limit*, the *reason* is *stall limit*. It is *drain* or
+	*maintenance* for the STOPPED JOBS of *gpl-peers*(1).
 
 *exit_status*
 	The exit code of *gpl run* for this job.
@@ -388,7 +388,7 @@ has the list *jobs*. Otherwise it has these keys:
 
 With _JOB_, a job also has *asked* (as in *gpl run --explain*), *folder*, *no_stage*,
 *same_path*, *stage*, *out*, *stdin*, *env* (names only), *secrets* (names only), *time_limit_ms*,
-*gpu_idle_limit_ms*, *grace_ms*, *signal* (a number), *signal_lead_ms* (each null unless given), *checkpoint*, *retries*, *on_loss* ("replace" for the default of a service),
+*gpu_idle_limit_ms*, *stall_limit_ms*, *grace_ms*, *signal* (a number), *signal_lead_ms* (each null unless given), *checkpoint*, *retries*, *on_loss* ("replace" for the default of a service),
 *priority*, *notify* (the command, or null), *notifies* (the job that a notification is
 about, or null), *services* (the names given to
 *--service*), and *after*, a list of objects with *job* and *how* (ok, any, fail or each).

@@ -214,8 +214,8 @@ It reports the end of a task only after a permanent peer has stored the task's l
 output files.
 
 A job with a time limit is assigned to it only if that limit ends before the handover. The
-handover begins a tenth of *--time-limit* before the end: at least 20 seconds and at most
-5 minutes, but no more than half of the limit. SIGTERM, SIGUSR1, SIGINT and SIGHUP also
+handover begins a tenth of *--time-limit* before the end: at least 1 minute and at most
+10 minutes, but no more than half of the limit. SIGTERM, SIGUSR1, SIGINT and SIGHUP also
 begin it. The worker then stops its jobs, saves their checkpoints, requeues them and
 leaves the cluster. It gives up after 10 minutes, or at a second SIGINT.
 

@@ -88,9 +88,9 @@ line and the closest known key. For size limits, see LIMITS in *gpl*(1).
 	limit. Default: 16384.
 
 *max_grace* = "_DUR_"
-	The longest *--grace* on this worker. It also limits the whole time that a preempted job
+	The longest grace period on this worker. It also limits the whole time that a preempted job
 	may take to stop, including its *--signal*. An ephemeral worker allows at most half of
-	the time that it reserves for handing back, which is 10 to 150 seconds. Default: "1h".
+	the time that it reserves for handing back, which is 10 to 300 seconds. Default: "1h".
 
 *queue_idle_time* = "_DUR_"
 	The time without a client or an unfinished job after which the private queue's peer

@@ -149,6 +149,7 @@ void AttemptRun::end(Duration grace) {
   stop_->cancel(Deadline::warn);
   if (phase_ != Phase::running) return;
   runner_->end(grace.count_ms);
+  stop_->watch_saving(grace);
   if (ended()) return;
   if (pid_ == 0) stop_->limit_start();
   stop_->note_terminated(grace);
@@ -229,6 +230,11 @@ void AttemptRun::step(Moment now) {
     // If only leftover processes exceed the limit, the command's own outcome stands.
     if (!ended()) decided_ = decided_.value_or(TimedOut{});
     end(grace_period());
+  }
+  if (phase_ == Phase::running && stop_->take_due(Deadline::saving, now) &&
+      !stop_->extend_grace(checkpoint_written_at())) {
+    runner_->end(0);
+    stop_->note_terminated({});
   }
   carry(now);
   if (phase_ != Phase::closing || !take_rest(now)) return;
@@ -673,7 +679,8 @@ Outcome AttemptRun::settled(const Outcome& how) const {
        (exceeded_->resource == LimitExceeded::Resource::processes && exit_status(how) != 0)))
     return Signalled{SIGKILL, false, exceeded_};
   if (!decided_) return how;
-  if (timed_out()) return TimedOut{cancelled_by(how).signal};
+  if (const auto* limit = std::get_if<TimedOut>(&*decided_))
+    return TimedOut{.signal = cancelled_by(how).signal, .stall_limit = limit->stall_limit};
   return std::holds_alternative<Cancelled>(*decided_)
              ? Cancelled{cancelled_by(how).signal, requeue_request_of(*decided_)}
              : *decided_;

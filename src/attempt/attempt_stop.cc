@@ -8,10 +8,9 @@
 namespace gpl::attempt {
 
 Duration AttemptStop::grace_period() const {
-  const StopOptions* options = job_.spec.stop->get();
-  const Duration usual = site_.options.times.grace;
-  return std::min(options != nullptr ? options->grace.value_or(usual) : usual,
-                  limits_.max_grace->value_or(StopOptions::max_grace));
+  const Duration cap = limits_.max_grace->value_or(StopOptions::max_grace);
+  return std::min(own_grace().value_or(site_.options.times.longest_grace(job_)),
+                  milliseconds(cap.count_ms - lead_taken_.count_ms));
 }
 
 void AttemptStop::send_warning(Runner& runner) {
@@ -27,9 +26,11 @@ void AttemptStop::send_warning(Runner& runner) {
 void AttemptStop::warn_before_terminating(Runner& runner) {
   if (!warned_at_) send_warning(runner);
   const Duration cap = limits_.max_grace->value_or(StopOptions::max_grace);
-  at(Deadline::terminate) =
-      std::min(*warned_at_ + (*job_.spec.stop)->lead,
-               site_.loop.now() + milliseconds(cap.count_ms - grace_period().count_ms));
+  const Duration grace = std::min(own_grace().value_or(site_.options.times.default_grace), cap);
+  const Moment now = site_.loop.now();
+  lead_taken_ = std::clamp(*warned_at_ + (*job_.spec.stop)->lead - now, Duration{},
+                           milliseconds(cap.count_ms - grace.count_ms));
+  at(Deadline::terminate) = now + lead_taken_;
 }
 
 void AttemptStop::apply_time_limit(Moment started, bool is_ending) {
@@ -73,6 +74,20 @@ void AttemptStop::note_terminated(Duration grace) {
   const Moment now = site_.loop.now();
   note_stopping(now);
   kill_at_ = std::min(kill_at_.value_or(now + grace), now + grace);
+}
+
+void AttemptStop::watch_saving(Duration grace) {
+  const Duration usual = site_.options.times.default_grace;
+  if (!at(Deadline::saving) && !own_grace() && grace > usual)
+    at(Deadline::saving) = site_.loop.now() + usual;
+}
+
+bool AttemptStop::extend_grace(std::optional<Moment> written_at) {
+  // A save pauses between files, and while it waits for the disk.
+  const Duration max_pause = site_.options.times.grace;
+  if (!written_at || *written_at + max_pause <= site_.loop.now()) return false;
+  at(Deadline::saving) = *written_at + max_pause;
+  return true;
 }
 
 void AttemptStop::note_requeue(Moment now, bool is_ending) {

@@ -13,6 +13,7 @@ class AttemptStop {
     limit,      ///< the time limit
     warn,       ///< before `limit`
     terminate,  ///< after a requeue, or a warning that was not for the time limit
+    saving,     ///< the grace period ends, unless the job is writing to its checkpoint
     abandon,    ///< unless the guard has reported the start by then
   };
 
@@ -37,6 +38,11 @@ class AttemptStop {
 
   void note_stopping(Moment now) { stopping_since_ = stopping_since_.value_or(now); }
   void note_terminated(Duration grace);
+  /// Sets Deadline::saving if `grace` extends the default. The guard's deadline can only be
+  /// advanced, so the guard starts with the extended one.
+  void watch_saving(Duration grace);
+  /// Returns whether the last write to the checkpoint is recent, and if so sets Deadline::saving.
+  bool extend_grace(std::optional<Moment> written_at);
   void note_requeue(Moment now, bool is_ending);
   /// `code` is the command's exit status as a shell reports it.
   void note_exit(Moment now, int code);
@@ -45,6 +51,9 @@ class AttemptStop {
   const std::optional<Interruption>& interruption() const { return interruption_; }
 
  private:
+  std::optional<Duration> own_grace() const {
+    return *job_.spec.stop ? (*job_.spec.stop)->grace : std::nullopt;
+  }
   std::optional<Moment>& at(Deadline deadline) {
     return deadlines_.at(static_cast<std::size_t>(deadline));
   }
@@ -52,8 +61,9 @@ class AttemptStop {
   const AttemptSite& site_;
   const JobDescription& job_;
   const ResourceLimits& limits_;
-  std::array<std::optional<Moment>, 4> deadlines_;
+  std::array<std::optional<Moment>, 5> deadlines_;
   std::optional<Moment> warned_at_;
+  Duration lead_taken_;  ///< the part of the worker's cap that a warning takes
   std::optional<Moment> stopping_since_;
   std::optional<Moment> kill_at_;
   std::optional<Moment> requeued_at_;

@@ -11,6 +11,7 @@
 #include "gang/launchers.h"
 #include "gang/lightning_watch.h"
 #include "gang/tagged_lines.h"
+#include "gpl/core/held_attempts.h"
 #include "gpl/core/one_of.h"
 #include "gpl/core/short_list.h"
 #include "gpl/core/text.h"
@@ -34,7 +35,7 @@ namespace {
 
 using namespace wire::in_gang;
 
-constexpr Duration ranks_grace = seconds(10);
+constexpr Duration ranks_grace = seconds(10);  ///< after the failure of a rank
 constexpr Duration verdict_within = seconds(2);
 constexpr Duration lightning_patience = seconds(5);
 
@@ -108,8 +109,11 @@ class Node {
       }
       has_processes() ? leftovers->note_kill() : leftovers.reset();
     }
-    if (!stops_) posix::signal_all(posix::descendants(false), SIGTERM);
-    wait_for_processes(stops_ ? kill_at_ : loop_.now() + posix::LeftoverProcesses::kill_grace);
+    if (!stops_) {
+      posix::signal_all(posix::descendants(false), SIGTERM);
+      kill_at_ = loop_.now() + posix::LeftoverProcesses::kill_grace;
+    }
+    wait_for_processes(kill_at_);
     if (const char* temp = std::getenv("TMPDIR"); temp != nullptr && stops_ && has_processes())
       (void)posix::replace_file_at(AT_FDCWD, temp + std::string(wire::ranks_killed_marker), "");
     posix::signal_all(posix::descendants(false), SIGKILL);
@@ -129,7 +133,8 @@ class Node {
            posix::has_strays();
   }
 
-  void wait_for_processes(Moment until) {
+  /// `until` may change during the wait.
+  void wait_for_processes(const Moment& until) {
     while (loop_.now() < until && has_processes()) {
       loop_.run_one(milliseconds(20));
       std::erase_if(children_, [](const auto& each) { return each.second.is_gone(); });
@@ -327,9 +332,13 @@ class Node {
     if (std::exchange(stops_, true)) return;
     status_ = status;
     if (signals) posix::signal_all(posix::descendants(false), SIGTERM);
-    kill_at_ = loop_.now() + plan_.grace->value_or(ranks_grace);
-    timer_ = loop_.at(kill_at_, [this] { loop_.stop(); });
+    kill_after(ranks_grace);
     look();
+  }
+
+  void kill_after(Duration default_grace) {
+    kill_at_ = loop_.now() + plan_.grace->value_or(default_grace);
+    timer_ = loop_.at(kill_at_, [this] { loop_.stop(); });
   }
 
   void look() {
@@ -354,6 +363,8 @@ class Node {
       conductor_ ? conductor_->interrupt() : report(Stop{});
       is_alone_ = true;
       stop(SIGTERM, false);
+      // Only the keeper knows whether the job is still saving, and it has the guard kill in time.
+      kill_after(KeepingTimes().extended_grace);
       look();
     } else {
       for (std::uint32_t node = 0; node < plan_.peers.size(); ++node)

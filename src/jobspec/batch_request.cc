@@ -30,7 +30,10 @@ bool reads_arguments(std::string_view script) {
 
 void apply_signal(StopOptions stop, JobSpec& spec) {
   if (stop.signal == 0) return;
-  if (*spec.stop) stop.grace = (*spec.stop)->grace;
+  if (*spec.stop) {
+    stop.grace = (*spec.stop)->grace;
+    stop.stall_limit = (*spec.stop)->stall_limit;
+  }
   spec.stop = Boxed<StopOptions>(stop);
 }
 

@@ -28,7 +28,8 @@ ReplayRules rules_of_level(std::uint32_t level) {
           .renames_only_live = before_0_3,
           .has_one_copy = before_0_3,
           .drops_earlier_files = before_0_3,
-          .copies_only_live = before_0_4};
+          .copies_only_live = before_0_4,
+          .has_short_grace = before_0_5};
 }
 
 }  // namespace gpl::migrate

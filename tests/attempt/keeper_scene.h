@@ -45,7 +45,7 @@ class KeeperScene {
     ::prctl(PR_SET_CHILD_SUBREAPER, 1);  // to be handed the guards
     options.state_folder = state.empty() ? folder_.path() : state;
     options.version = "test";
-    options.times.grace = gpl::seconds(1);
+    options.times.grace = options.times.default_grace = gpl::seconds(1);
     REQUIRE(::chmod(folder_.path().c_str(), 01777) == 0);
     options.lock_folders = {folder_.path()};
     options.peer_comes_back = gpl::seconds(60);

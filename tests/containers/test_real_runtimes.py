@@ -145,7 +145,8 @@ def test_ctrl_c_arrives_once(lab):
 
 
 def test_a_job_that_ignores_sigterm_is_killed_and_leaves_nothing(lab):
-    done = lab("run", *lab.options, "--time-limit", "4s", "--", "sh", "-c", "trap '' TERM; sleep 7654; :")
+    done = lab("run", *lab.options, "--time-limit", "4s", "--grace", "5s", "--", "sh", "-c",
+               "trap '' TERM; sleep 7654; :")
     assert done.returncode == 124
     assert lab.command("pgrep", "-f", "^sleep 7654").stdout == b""
     if lab.runtime == "podman":

@@ -63,7 +63,8 @@ TEST_CASE("every command keeps its number in the log") {
                                           "recall calls",
                                           "change rules",
                                           "evict",
-                                          "import"};
+                                          "import",
+                                          "set silence"};
   REQUIRE(all.size() == names.size());
   for (std::size_t number = 0; number < all.size(); ++number)
     CHECK(name_of(all[number]) == names[number]);

@@ -105,7 +105,7 @@ def test_an_array_and_a_service_outlive_their_worker(site):
 def test_a_job_goes_there_only_if_its_time_limit_fits(site):
     login, node = site
     Ephemeral(login, node, "--time-limit", "1h")
-    assert "is at most 54m" in refused(login, "run", "--time-limit", "56m", "--", "true", code=125)
+    assert "is at most 53m" in refused(login, "run", "--time-limit", "56m", "--", "true", code=125)
     job = ok(login, "submit", "--allow-pending", "--time-limit", "2h", "--", "true")
     ok(login, "run", "--time-limit", "50m", "--", "true")
     assert status(login, job)["state"] == "queued"

@@ -128,7 +128,7 @@ def test_a_cancel_reaches_grandchildren(peer):
 
 
 def test_a_job_that_ignores_term_is_killed_and_that_is_said(peer):
-    job = submit(peer, "--", "bash", "-c", 'trap "" TERM; echo up; while :; do sleep 1; done')
+    job = submit(peer, "--grace", "1s", "--", "bash", "-c", 'trap "" TERM; echo up; while :; do sleep 1; done')
     eventually(lambda: peer.place("logs", str(job)).stdout == b"up\n", 30)
     assert peer.place("cancel", str(job)).returncode == 0
     assert peer.place("wait", str(job), timeout=60).returncode == 130

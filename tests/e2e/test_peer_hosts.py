@@ -539,7 +539,8 @@ def test_a_command_that_cannot_be_run_is_told_apart(peer, words, code):
 
 
 def test_a_time_limit_ends_a_job_that_ignores_term(peer):
-    result = peer.place("run", "--time-limit", "1s", "--", "sh", "-c", "trap '' TERM; while :; do sleep .2; done")
+    result = peer.place("run", "--time-limit", "1s", "--grace", "1s", "--", "sh", "-c",
+                        "trap '' TERM; while :; do sleep .2; done")
     assert result.returncode == 124 and b"time limit" in result.stderr
 
 

@@ -153,11 +153,11 @@ def test_a_time_limit_that_is_not_reached_changes_nothing(run):
     assert (done.returncode, done.stderr) == (3, b"")
 
 
-def test_a_job_that_ignores_sigterm_is_killed_10_seconds_after_its_limit(run):
+def test_a_job_that_ignores_sigterm_is_killed_after_its_grace_period(run):
     began = time.monotonic()
-    done = run("run", "--time-limit", "00:00:01", "--", "bash", "-c", STUBBORN)
+    done = run("run", "--time-limit", "00:00:01", "--grace", "2s", "--", "bash", "-c", STUBBORN)
     assert (done.returncode, done.stdout) == (124, b"ready\n")
-    assert time.monotonic() - began > 10
+    assert time.monotonic() - began > 3
 
 
 @pytest.fixture

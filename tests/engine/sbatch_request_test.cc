@@ -24,7 +24,7 @@ TEST_CASE("the pool's options become sbatch options, rounded up") {
   pool.time_limit = seconds(3601);
   CHECK(joined(request("-p gpu", pool).value().options, " ") ==
         "--no-requeue --nodes=1 --chdir=/ --cpus-per-task=4 --mem=954M --gres=gpu:2 --time=61 "
-        "--signal=B:USR1@300 -p gpu");
+        "--signal=B:USR1@360 -p gpu");
   for (const char* twice : {"-c4", "--mem=1G", "-G2", "-t5"})
     CHECK_FALSE(request(twice, pool).ok());
 }

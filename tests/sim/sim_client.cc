@@ -89,7 +89,7 @@ Command SimClient::next_command() {
     const auto job = jobs_[jobs_.size() - choices + dice_.below(choices)];
     switch (dice_.below(4)) {
       case 0:
-        return command::Cancel{job, std::nullopt, at};
+        return command::Cancel{job, std::nullopt, at, {}, true};
       case 1:
         return command::Hold{job, at};
       default:

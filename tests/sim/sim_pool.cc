@@ -16,7 +16,7 @@ PoolRecord draw_pool(Prng& dice) {
   pool.definition.min_workers = dice.one_in(4) ? 1 : 0;
   pool.definition.max_workers = static_cast<std::uint32_t>(dice.between(2, 5));
   pool.definition.idle_timeout = some_seconds(1, 20);
-  pool.definition.time_limit = some_seconds(70, 240);
+  pool.definition.time_limit = some_seconds(110, 276);
   pool.definition.poll_interval = some_seconds(1, 10);
   if (dice.one_in(2)) pool.expected = {4, std::nullopt, 2};
   pool.is_removed = true;

@@ -181,6 +181,7 @@ inline std::vector<Command> sample_commands() {
                       {},
                       {{"lab1"}},
                       "numpy 2"},
+      command::SetSilence{fence.placing(), true, at},
   };
 }
 

@@ -24,8 +24,8 @@ Usage: gpl cancel [OPTIONS] JOB...
 
 JOB is a job number, a list such as 1-3,8, a job name, 'last' (your newest job)
 or 'all' (your jobs that have not ended). JOB.N selects task N of an array. A
-running job receives SIGTERM, then SIGKILL after 10 seconds. Cancelled jobs are
-not retried.
+running job receives SIGTERM, then SIGKILL after its --grace period (default:
+30s). Cancel it again to kill it at once. Cancelled jobs are not retried.
 )";
 
 int cancel(Call& call) {
@@ -37,7 +37,7 @@ int cancel(Call& call) {
                          "--wait does not apply to a replica, which restarts when it is cancelled");
   std::vector<client::ChosenJob> cancelled;
   const auto question = [](const client::ChosenJob& job) -> wire::Question {
-    return wire::CancelJob{job.job.id, job.tasks};
+    return wire::CancelJob{job.job.id, job.tasks, true};
   };
   const int code = change_each(
       session, call.jobs, question, [&](const client::ChosenJob& job, const wire::Answer&) {

@@ -63,7 +63,8 @@ std::string wait_fault(const ParsedOptions& options) {
 void say_who_stopped(Call& call, const client::EndedChoice& end) {
   const auto* timed_out = std::get_if<TimedOut>(&*end.outcome);
   const JobId job = end.job.job.id;
-  if (timed_out != nullptr && !timed_out->eviction.is_default())
+  if (timed_out != nullptr &&
+      !(timed_out->eviction.is_default() && timed_out->stall_limit.is_default()))
     call.voice.say(name_of_job(job) + " was stopped: " + format_timeout(*timed_out));
   if (!std::holds_alternative<Cancelled>(*end.outcome)) return;
   if (const std::string author = client::format_canceller(*call.session, job); !author.empty())

@@ -212,6 +212,8 @@ class AttemptRun {
   virtual bool take_rest(Moment now) = 0;
   /// After that: the standard error, if it is short and the only output. Otherwise "".
   virtual std::string sole_error_output() = 0;
+  /// When the job last wrote to its checkpoint, if that is known.
+  virtual std::optional<Moment> checkpoint_written_at() const { return std::nullopt; }
 
   AttemptSite& site() const { return site_; }
   /// The launch settings that the command shares with `gpl exec`.
@@ -222,7 +224,8 @@ class AttemptRun {
   bool closing() const { return phase_ == Phase::closing; }
   /// Somebody has ended it.
   bool ending() const { return ending_; }
-  /// The time between SIGTERM and SIGKILL at the time limit.
+  /// The longest time between SIGTERM and SIGKILL. Without --grace, the part beyond the default
+  /// lasts only while the job writes to its checkpoint.
   Duration grace_period() const;
   /// Once no process is left. Unset if they all could finish what they were writing.
   const std::optional<Interruption>& interruption() const;

@@ -34,13 +34,14 @@ struct Signalled {
 };
 /// Why a machine needs its resources back. See eviction.h.
 enum class EvictionCause : std::uint8_t { none = 0, drain = 1, maintenance = 2 };
-/// Its time limit, its GPU idle limit or an eviction ended it.
+/// Its time limit, its GPU idle limit, its stall limit or an eviction ended it.
 struct TimedOut {
   int signal = 0;  ///< that ended it; 0: it ended by itself when told to, or is not known
   Added<Duration> gpu_idle_limit = {};  ///< set if that limit ended it
   Added<EvictionCause> eviction = {};
+  Added<Duration> stall_limit = {};  ///< set if that limit ended it
 
-  bool is_time_limit() const { return gpu_idle_limit.is_default() && eviction.is_default(); }
+  bool is_time_limit() const { return *this == TimedOut{signal}; }
   friend bool operator==(const TimedOut&, const TimedOut&) = default;
 };
 enum class RequeueRequest : std::uint8_t { none = 0, requeue = 1, requeue_and_hold = 2 };
@@ -127,7 +128,7 @@ constexpr Duration across_clocks(Duration d) {
 
 /// How much of a job's StopOptions applies when the cluster ends an attempt.
 enum class StopKind : std::uint8_t {
-  prompt = 0,        ///< SIGTERM, and at most the default grace period
+  prompt = 0,        ///< SIGTERM, and at most KeepingTimes::grace
   with_grace = 1,    ///< SIGTERM, and the job's grace period
   with_warning = 2,  ///< the job's warning signal comes before that
 };
@@ -252,8 +253,8 @@ struct TasksEnd {
     given_back = 3,
   };
   Refusal refusal = Refusal::none;
-  bool began = false;                 ///< needed only where the outcome does not tell
-  Added<TaskResults> results = {};    ///< unless JobRules::has_no_rows
+  bool began = false;                       ///< needed only where the outcome does not tell
+  Added<TaskResults> results = {};          ///< unless JobRules::has_no_rows
   Added<std::uint32_t> program_build = {};  ///< as in EndedAttempt
   friend bool operator==(const TasksEnd&, const TasksEnd&) = default;
 };

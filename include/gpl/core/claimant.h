@@ -8,7 +8,8 @@
 /// Relates jobs to access rules.
 namespace gpl {
 
-Claimant claimant_of(const JobDescription& job, std::string_view person);
+Claimant claimant_of(const JobDescription& job, std::string_view person,
+                     const ReplayRules& rules = {});
 Claimant claimant_of(const JobRecord& job);
 
 /// The worst access among the allocation's cards, or that to the machine if it has none.

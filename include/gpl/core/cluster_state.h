@@ -43,9 +43,9 @@ inline bool is_due(Instant from, Instant now) {
 /// A peer that could not begin tasks of a job.
 struct RefusedBy {
   PeerId peer;
-  std::optional<Instant> until;         ///< nothing: it never can
-  Added<std::uint32_t> repeats = {};    ///< earlier refusals in a row, which lengthen the pause
-  Added<std::string> cause = {};        ///< the peer's message
+  std::optional<Instant> until;       ///< nothing: it never can
+  Added<std::uint32_t> repeats = {};  ///< earlier refusals in a row, which lengthen the pause
+  Added<std::string> cause = {};      ///< the peer's message
   friend bool operator==(const RefusedBy&, const RefusedBy&) = default;
 };
 
@@ -71,8 +71,8 @@ struct GangTry {
   std::uint32_t number = 0;        ///< from 1
   std::uint32_t failures = 0;      ///< of those before
   std::optional<Outcome> failure = {};
-  bool was_refused = false;         ///< by a peer: it does not count
-  Added<bool> is_cancelled = {};    ///< only for a task of a gang array
+  bool was_refused = false;       ///< by a peer: it does not count
+  Added<bool> is_cancelled = {};  ///< only for a task of a gang array
   friend bool operator==(const GangTry&, const GangTry&) = default;
 };
 
@@ -256,6 +256,8 @@ struct PlacedTasks {
   Added<Boxed<Allocation>> freed = {};
   /// Set with `is_preempted` if tasks that have started end instead of restarting: command::Evict.
   Added<EvictionCause> eviction = {};
+  Added<std::vector<TaskRange>> killed = {};  ///< those of `cancelled` that get no grace period
+  Added<bool> is_silent = {};                 ///< see command::SetSilence
 
   /// The resources on which its tasks run or ran.
   const Allocation& granted() const { return *freed ? **freed : allocation; }
@@ -272,16 +274,22 @@ inline bool waits_in_slot(const PlacedTasks& placed) {
 /// Whether one of the ranges, which ascend, has the task.
 bool has_task(const std::vector<TaskRange>& ranges, TaskId task);
 
+/// Returns the assignment's tasks that are stopping because they were cancelled, and not because
+/// of a requeue, another node's failure or a replica's replacement. `among` is as in
+/// command::Cancel.
+std::vector<TaskRange> cancelled_tasks(const JobRecord& job, const PlacedTasks& placed,
+                                       std::optional<TaskRange> among = {});
+
 /// A peer that has reported for work and was not forgotten since.
 struct PeerRecord {
   PeerId id;
   std::string life;  ///< its keeper's: only that one begins anything
   PeerOffer offer;
-  Instant up_at;                    ///< since when it is up in this life
-  Instant reported_at;              ///< its last report
-  std::optional<Instant> down_at;   ///< nothing: it answers, as far as is known
-  bool is_given_up = false;         ///< it is down, and is to be forgotten: command::GiveUpPeer
-  Added<AccessRules> rules = {};    ///< by number; some may have ended
+  Instant up_at;                   ///< since when it is up in this life
+  Instant reported_at;             ///< its last report
+  std::optional<Instant> down_at;  ///< nothing: it answers, as far as is known
+  bool is_given_up = false;        ///< it is down, and is to be forgotten: command::GiveUpPeer
+  Added<AccessRules> rules = {};   ///< by number; some may have ended
   friend bool operator==(const PeerRecord&, const PeerRecord&) = default;
 };
 

@@ -116,6 +116,7 @@ struct Cancel {
   std::optional<TaskRange> tasks;
   Instant at;
   Added<Actor> by = {};
+  Added<bool> kills = {};  ///< tasks that were already cancelled lose their grace period
   friend bool operator==(const Cancel&, const Cancel&) = default;
 };
 /// Nothing more of the job is placed until it is released.
@@ -352,6 +353,15 @@ struct SetGpuIdleness {
   friend bool operator==(const SetGpuIdleness&, const SetGpuIdleness&) = default;
 };
 
+/// A worker reports whether a node of a gang has been silent for the job's stall limit. Has no
+/// effect if the assignment has ended.
+struct SetSilence {
+  PlacingName placing;
+  bool is_silent = false;
+  Instant at;
+  friend bool operator==(const SetSilence&, const SetSilence&) = default;
+};
+
 /// Changes the given members of the cluster's HistoryLimits. The leader applies them with Prune.
 struct SetHistoryLimits {
   std::optional<Duration> age;
@@ -497,7 +507,7 @@ struct Commands
           command::ChangeRoster, command::RecordAction, command::ChangePool, command::PlaceAhead,
           command::SetGpuIdleness, command::SetHistoryLimits, command::Requeue, command::BeginJobs,
           command::FreeResources, command::AddGpuTime, command::RepeatSubmit, command::RecallCalls,
-          command::ChangeRules, command::Evict, command::Import> {};
+          command::ChangeRules, command::Evict, command::Import, command::SetSilence> {};
 using Command = OneOf<Commands>;
 
 /// "submit", "place gang", ...

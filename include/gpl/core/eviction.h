@@ -20,8 +20,8 @@ struct Eviction {
 
 /// Whether the allocation has this card. Every allocation uses the machine, which is "".
 bool uses_place(const Allocation& allocation, const std::string& device);
-/// The time from the first signal until the job's processes are gone.
-Duration stop_time_of(const JobDescription& job);
+/// The longest time from the first signal until the job's processes are gone.
+Duration stop_time_of(const JobDescription& job, const ReplayRules& rules = {});
 /// Whether the job's options show that it may be started again.
 bool restarts_after_eviction(const JobDescription& job);
 /// Whether an eviction would still change anything for this assignment.

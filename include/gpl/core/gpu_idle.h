@@ -27,8 +27,10 @@ std::map<AttemptId, JobId> plan_idle_stops(const ClusterState& state, Instant no
 
 /// Returns the text for the status of an idle or stopping assignment, and "" for any other.
 std::string format_idleness(const ClusterState& state, const PlacedTasks& placed);
-/// Returns "time limit reached", or the same for the GPU idle limit or an eviction.
+/// Returns "time limit reached", or the same for another limit or an eviction.
 std::string format_timeout(const TimedOut& outcome);
+/// Returns the name of that other limit or of the eviction's cause, and "" for the time limit.
+std::string timeout_reason(const TimedOut& outcome);
 
 /// Times the idleness of one worker's attempts. A new instance starts every count from zero,
 /// because the load before it is unknown.

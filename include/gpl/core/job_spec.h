@@ -143,14 +143,16 @@ enum class SignalTarget : std::uint8_t {
   full = 3,   ///< the steps, the batch shell and its children
 };
 
-/// How a job is stopped at its time limit, by preemption and by a hand-back.
+/// How a job is stopped at a limit, by a cancellation, by preemption and by a hand-back.
 struct StopOptions {
   static constexpr Duration max_grace = seconds(3600);
   static constexpr Duration max_lead = seconds(86400);
-  std::optional<Duration> grace;  ///< between SIGTERM and SIGKILL; unset: KeepingTimes::grace
+  std::optional<Duration> grace;  ///< between SIGTERM and SIGKILL; unset: see KeepingTimes
   std::int32_t signal = 0;        ///< is sent before SIGTERM, by its number on Linux; 0: none
   Duration lead;                  ///< between `signal` and SIGTERM
   SignalTarget target = {};
+  /// An attempt ends if none of its nodes has printed or written for this long.
+  Added<std::optional<Duration>> stall_limit = {};
   friend bool operator==(const StopOptions&, const StopOptions&) = default;
 };
 

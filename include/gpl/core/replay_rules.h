@@ -39,6 +39,7 @@ struct ReplayRules {
   bool has_one_copy = false;         ///< a new copy of a result replaces the recorded one
   bool drops_earlier_files = false;  ///< JobRecord::earlier_attempts stays empty
   bool copies_only_live = false;     ///< copies of an ended job's inputs are not recorded
+  bool has_short_grace = false;      ///< access rules assume a default grace period of 10 s
 };
 
 /// Returns the rules of a level up to `current_level`.

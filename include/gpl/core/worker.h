@@ -97,6 +97,7 @@ struct HandBack {
 struct WorkerOutput {
   std::vector<Fence> end;
   std::map<Fence, StopKind> stop_kinds;  ///< of those in `end` that are not StopKind::prompt
+  std::set<Fence> killed;                ///< those in `end` that get SIGKILL at once
   std::vector<Fence> end_waiting;        ///< only if they have not begun
   /// Like `end_waiting`, for jobs that were assigned ahead. The keeper records their end even if it
   /// has never heard of them.
@@ -194,8 +195,9 @@ class Worker {
     std::optional<EndedAttempt> ended;
     std::optional<Moment> told_to_end;
     StopKind stop_kind = StopKind::prompt;  ///< with `told_to_end`
-    std::optional<Moment> held_until;       ///< see `awaits_signal`
-    Moment ask_back_at;                     ///< again
+    bool is_killed = false;
+    std::optional<Moment> held_until;  ///< see `awaits_signal`
+    Moment ask_back_at;                ///< again
     std::optional<Duration> limit;  ///< of time, as the keeper has it; 0: none; nothing: not known
     std::uint64_t placed_at_look = 0;  ///< the last one at which the state had it
     enum class Save { not_asked, asked, over } save = Save::not_asked;
@@ -253,8 +255,8 @@ class Worker {
   std::map<PlacingName, TaskId> marks_;  ///< from which on no earlier life has begun a task
   std::optional<PeerOffer> offer_;
   std::optional<HandBack> hand_back_;
-  int unanswered_ = 0;             ///< asked since the last answer
-  bool listed_ = false;            ///< all that the keeper has is known
+  int unanswered_ = 0;   ///< asked since the last answer
+  bool listed_ = false;  ///< all that the keeper has is known
   bool leaving_ = false;
   bool is_shutting_down_ = false;
   bool is_urgent_ = false;  ///< a report of this look is

@@ -30,6 +30,7 @@ struct SubmitJob {
 struct CancelJob {
   JobId job;
   std::optional<TaskRange> tasks;
+  Added<bool> kills = {};  ///< as in command::Cancel
 };
 struct HoldJob {
   JobId job;

@@ -93,6 +93,8 @@ struct End {
   Added<StopKind> kind = {};
   /// If set, an unknown attempt is recorded as a cancelled one of this job, and so can never start.
   Added<JobId> revokes = {};
+  Added<bool> kills = {};  ///< SIGKILL at once. A keeper that does not know this follows `kind`
+  Added<bool> is_stalled = {};  ///< log its stacks, and end it as TimedOut by its stall limit
   friend bool operator==(const End&, const End&) = default;
 };
 /// The cluster has its outcome, or does not want it: it need not be told again.

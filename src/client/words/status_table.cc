@@ -16,6 +16,7 @@
 #include "gpl/client/service_status.h"
 #include "gpl/client/text_table.h"
 #include "gpl/client/voice.h"
+#include "gpl/core/gpu_idle.h"
 #include "gpl/core/short_list.h"
 #include "gpl/core/text.h"
 #include "gpl/wire/client_message.h"
@@ -234,9 +235,7 @@ std::string reason_of_end(const wire::JobSummary& job) {
   if (const auto* failed = std::get_if<FailedToStart>(&*job.outcome))
     return printable(failed->message);
   if (const auto* timed_out = std::get_if<TimedOut>(&*job.outcome))
-    return !timed_out->eviction.is_default() ? std::string(enumerator_name(*timed_out->eviction))
-           : timed_out->is_time_limit()      ? ""
-                                             : "GPU idle limit";
+    return timeout_reason(*timed_out);
   if (std::holds_alternative<Cancelled>(*job.outcome))
     return std::string(trimmed(format_author(job.oversight->get(), "cancel")));
   const auto* lost = std::get_if<Lost>(&*job.outcome);

@@ -172,6 +172,9 @@ Status validate_stop(const JobSpec& spec) {
   if (stop == nullptr) return success();
   if (stop->grace && (*stop->grace < Duration{} || *stop->grace > StopOptions::max_grace))
     return invalid_job("grace: must be at most " + format_duration(StopOptions::max_grace));
+  if (const std::optional<Duration>& limit = *stop->stall_limit;
+      limit && (*limit < seconds(1) || *limit > longest_duration))
+    return invalid_job("stall-limit: must be between 1s and " + format_duration(longest_duration));
   if (stop->signal == 0) return success();
   constexpr std::int32_t kill_signal = 9;
   constexpr std::int32_t stop_signal = 19;

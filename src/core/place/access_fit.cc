@@ -11,9 +11,9 @@
 
 namespace gpl {
 
-Claimant claimant_of(const JobDescription& job, std::string_view person) {
+Claimant claimant_of(const JobDescription& job, std::string_view person, const ReplayRules& rules) {
   // Notifications and builds are gpl's own work, which should not wait for an owner's machine.
-  Claimant claimant{std::string(person), stop_time_of(job),
+  Claimant claimant{std::string(person), stop_time_of(job, rules),
                     *job.preemptible || is_notification(job) || is_build(job)};
   // A grace period of zero must not admit the job during maintenance.
   claimant.span = std::max(*claimant.span, milliseconds(1));

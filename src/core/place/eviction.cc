@@ -36,9 +36,10 @@ bool uses_place(const Allocation& allocation, const std::string& device) {
          });
 }
 
-Duration stop_time_of(const JobDescription& job) {
+Duration stop_time_of(const JobDescription& job, const ReplayRules& rules) {
+  const Duration usual = rules.has_short_grace ? seconds(10) : KeepingTimes().longest_grace(job);
   const StopOptions stop = *job.spec.stop ? **job.spec.stop : StopOptions();
-  return milliseconds(stop.lead.count_ms + stop.grace.value_or(KeepingTimes().grace).count_ms +
+  return milliseconds(stop.lead.count_ms + stop.grace.value_or(usual).count_ms +
                       (is_service(job) ? WorkerOptions().drain_timeout.count_ms : 0));
 }
 

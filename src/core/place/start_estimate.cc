@@ -116,10 +116,11 @@ class Timetable {
     if (placed.tasks.front().first != placed.tasks.back().last ||
         state_.count_behind(placed, 1) > 0)
       return unlimited;
-    const Instant end =
-        end_after(*state_.find_job(placed.job), placed.begun ? placed.begun->at : now_);
+    const JobRecord& job = *state_.find_job(placed.job);
+    const Instant end = end_after(job, placed.begun ? placed.begun->at : now_);
     // A job that has outlived its limit is using the default grace period.
-    return std::max(now_ + seconds(1), end < now_ ? end + KeepingTimes().grace : end);
+    return std::max(now_ + seconds(1),
+                    end < now_ ? end + KeepingTimes().longest_grace(*job.description) : end);
   }
 
   /// The number of earlier attempts of each task that starts next. Retried tasks come first.

@@ -106,9 +106,10 @@ std::string name_of(const PoolAllocation& allocation) {
 }
 
 Duration handover_time(Duration time_limit) {
-  // A job gets 10 s after SIGTERM, and its files have to be transferred after that.
+  // Half of it is a job's grace period, by default 30 s to 5 min. Its files are transferred after
+  // that.
   const Duration tenth =
-      std::clamp(milliseconds(time_limit.count_ms / 10), seconds(20), seconds(300));
+      std::clamp(milliseconds(time_limit.count_ms / 10), seconds(60), seconds(600));
   return std::min(tenth, milliseconds(time_limit.count_ms / 2));
 }
 

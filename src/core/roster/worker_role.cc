@@ -21,6 +21,8 @@ std::optional<AttemptId> reported_assignment(const Command& command) {
     return evict->placing.attempt;
   if (const auto* idle = std::get_if<command::SetGpuIdleness>(&command))
     return idle->placing.attempt;
+  if (const auto* silence = std::get_if<command::SetSilence>(&command))
+    return silence->placing.attempt;
   if (const auto* release = std::get_if<command::FreeResources>(&command))
     return release->placing.attempt;
   return std::nullopt;

@@ -211,7 +211,8 @@ Status check_placing(const State& state, const JobRecord& job, const command::Pl
   if (peer->down_at) return Error{Code::busy, peer->offer.name + " is unreachable"};
   if (is_departing(peer->offer)) return Error{Code::busy, peer->offer.name + " is leaving"};
   if (!peer->rules->empty() &&
-      access_to(*peer->rules, placing.allocation, claimant_of(job), at) == Access::barred)
+      access_to(*peer->rules, placing.allocation,
+                claimant_of(*job.description, person_of(job), state.rules), at) == Access::barred)
     return Error{Code::busy, peer->offer.name + " is reserved"};
   if (is_service(*job.description))
     if (Status fits = check_replica(state, job, placing); !fits.ok()) return fits;
@@ -349,14 +350,21 @@ static Status cancel_job(State& state, const command::Cancel& cancel, Effect& ef
   effect.changed = false;
   if (job.has_ended()) return success();
 
+  std::vector<AttemptId> placed;
+  for_each_of(state.index.by_job, cancel.job, [&](AttemptId id) { placed.push_back(id); });
+  if (*cancel.kills)
+    for (const AttemptId id : placed)
+      for (const TaskRange& tasks : cancelled_tasks(job, *state.placed.find(id), cancel.tasks)) {
+        if (common_tasks(*state.placed.find(id)->killed, tasks) == std::vector{tasks}) continue;
+        put_tasks(*state.placed.write(id).killed, tasks);
+        effect.changed = true;
+      }
   StateChange change(state, effect.applied, cancel.at);
   if (is_whole && !job.cancelled) {
     change.write_job(cancel.job).cancelled = true;
     effect.changed = true;
   }
   if (GangChange(change).cancel_tasks(cancel.job, range)) effect.changed = true;
-  std::vector<AttemptId> placed;
-  for_each_of(state.index.by_job, cancel.job, [&](AttemptId id) { placed.push_back(id); });
   for (const AttemptId id : placed) {
     const PlacedTasks& tasks = *state.placed.find(id);
     if (common_tasks(tasks.cancelled, range) != common_tasks(tasks.tasks, range) ||

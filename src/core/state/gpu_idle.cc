@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "gpl/core/members.h"
 #include "gpl/core/text.h"
 
 namespace gpl {
@@ -43,10 +44,18 @@ std::string format_idleness(const ClusterState& state, const PlacedTasks& placed
 
 std::string format_timeout(const TimedOut& outcome) {
   if (outcome.is_time_limit()) return "time limit reached";
+  if (!outcome.stall_limit.is_default())
+    return "stalled, with no output or file written for " + format_duration(*outcome.stall_limit);
   if (*outcome.eviction == EvictionCause::drain) return "its machine was drained";
   if (*outcome.eviction == EvictionCause::maintenance) return "its machine was due for maintenance";
   return "GPU idle limit of " + format_duration(*outcome.gpu_idle_limit) +
          " reached while another job waited";
+}
+
+std::string timeout_reason(const TimedOut& outcome) {
+  if (outcome.is_time_limit()) return "";
+  if (!outcome.eviction.is_default()) return std::string(enumerator_name(*outcome.eviction));
+  return outcome.stall_limit.is_default() ? "GPU idle limit" : "stall limit";
 }
 
 /// Returns nothing for an assignment that has no limit now. A worker soon gives back the tasks and

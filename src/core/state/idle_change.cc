@@ -1,4 +1,4 @@
-// The state machine's rule for command::SetGpuIdleness.
+// The state machine's rules for command::SetGpuIdleness and command::SetSilence.
 #include <algorithm>
 #include <vector>
 
@@ -42,6 +42,13 @@ Status apply(State& state, const command::SetGpuIdleness& set, Effect& effect) {
   if (set.idleness.stage == GpuIdleness::Stage::stopping)
     return stop_for_idleness(state, *placed, set.idleness);
   state.placed.write(set.placing.attempt).idleness = set.idleness;
+  return success();
+}
+
+Status apply(State& state, const command::SetSilence& set, Effect& effect) {
+  const PlacedTasks* placed = find_placing(state, set.placing);
+  effect.changed = placed != nullptr && *placed->is_silent != set.is_silent;
+  if (effect.changed) state.placed.write(set.placing.attempt).is_silent = set.is_silent;
   return success();
 }
 

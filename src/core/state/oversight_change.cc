@@ -33,7 +33,7 @@ Status check_extension(const State& state, const JobRecord& job, const command::
   for_each_of(state.index.by_job, job.id, [&](AttemptId id) {
     const PlacedTasks& placed = *state.placed.find(id);
     const PeerRecord& peer = *state.peers.find(placed.peer);
-    Claimant claimant = claimant_of(extended, person_of(job));
+    Claimant claimant = claimant_of(extended, person_of(job), state.rules);
     if (claimant.span && !claimant.yields && placed.begun && placed.begun->at < modify.at)
       claimant.span->count_ms -= (modify.at - placed.begun->at).count_ms;
     if (allowed.ok() &&

@@ -62,6 +62,19 @@ bool has_task(const std::vector<TaskRange>& ranges, TaskId task) {
                      [&](const TaskRange& range) { return range.contains(task); });
 }
 
+std::vector<TaskRange> cancelled_tasks(const JobRecord& job, const PlacedTasks& placed,
+                                       std::optional<TaskRange> among) {
+  const TaskId first = placed.tasks.front().first;
+  const GangTry* gang = job.gang_at(first);
+  if (!job.cancelled && (gang != nullptr ? !*gang->is_cancelled : is_service(*job.description)))
+    return {};
+  std::vector<TaskRange> tasks = placed.cancelled;
+  for (const TaskRange& range : *placed.requeued) take_tasks(tasks, range);
+  if (!among || job.gang) return tasks;
+  if (gang == nullptr) return common_tasks(tasks, *among);
+  return array_tasks_of(*among).contains(array_task_of(first)) ? tasks : std::vector<TaskRange>();
+}
+
 void StateIndex::add_live(const JobRecord& job) {
   requests.emplace(job.request, job.id);
   recent_requests.add(job.description->requirement);

@@ -317,6 +317,9 @@ Status audit_placed(const State& state, std::map<JobId, Counts>& counts) {
     for (const TaskRange& range : *placed.requeued)
       if (common_tasks(placed.cancelled, range) != std::vector{range})
         return wrong(name + " requeues tasks that it does not stop");
+    for (const TaskRange& range : *placed.killed)
+      if (common_tasks(placed.tasks, range) != std::vector{range})
+        return wrong(name + " kills tasks that it does not contain");
     if (placed.begun && !has_task(placed.tasks, placed.begun->task))
       return wrong(name + " has started a task that it does not contain");
     if (state.peers.find(placed.peer) == nullptr) return wrong(name + " is on a missing peer");

@@ -171,6 +171,7 @@ void StateChange::leave(const Part& part) {
   take_tasks(placed.tasks, part.tasks);
   take_tasks(placed.cancelled, part.tasks);
   take_tasks(*placed.requeued, part.tasks);
+  take_tasks(*placed.killed, part.tasks);
   if (placed.begun && part.tasks.contains(placed.begun->task)) placed.begun.reset();
   // A task of a gang array is in progress until its last node leaves.
   if (JobRecord& job = write_job(placed.job);

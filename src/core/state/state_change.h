@@ -125,6 +125,7 @@ Status apply(State& state, const command::PlaceGang& place, Effect& effect);
 Status apply(State& state, const command::PlaceAhead& place, Effect& effect);
 Status apply(State& state, const command::RecallCalls& recall, Effect& effect);
 Status apply(State& state, const command::SetGpuIdleness& set, Effect& effect);
+Status apply(State& state, const command::SetSilence& set, Effect& effect);
 Status apply(State& state, const command::SetHistoryLimits& set, Effect& effect);
 Status apply(State& state, const command::Requeue& requeue, Effect& effect);
 Status apply(State& state, const command::BeginJobs& begin, Effect& effect);

@@ -46,15 +46,6 @@ TasksEnd::Refusal refusal_of(const EndedAttempt& ended) {
   return failed->errno_value != 0 ? TasksEnd::Refusal::not_now : TasksEnd::Refusal::cannot;
 }
 
-/// The cluster itself cancels the other nodes of a gang, and replicas that are no longer wanted.
-StopKind stop_kind_of(const JobRecord& job, const PlacedTasks& placed, TaskId task) {
-  const GangTry* gang = job.gang_at(task);
-  if (has_task(placed.cancelled, task) && !has_task(*placed.requeued, task) &&
-      (job.cancelled || (gang != nullptr ? *gang->is_cancelled : !is_service(*job.description))))
-    return StopKind::prompt;
-  return *placed.is_preempted ? StopKind::with_warning : StopKind::with_grace;
-}
-
 /// The time that an engine may take to signal all processes of an allocation.
 constexpr Duration signal_spread = seconds(1);
 constexpr int exit_by_sigterm = 128 + 15;
@@ -500,11 +491,17 @@ void Worker::look_after(const WorkerView& view, const PlacedTasks& placed, const
   const Moment now = view.clocks.now;
   if (*placed.is_preempted || has_task(placed.cancelled, fence.task)) {
     const JobRecord& job = *view.state.find_job(placed.job);
-    const StopKind kind = stop_kind_of(job, placed, fence.task);
-    // A cancellation cuts a slow stop short.
-    if (kind == StopKind::prompt && known.stop_kind != kind && *job.description->spec.stop)
+    const bool is_cancelled = has_task(cancelled_tasks(job, placed), fence.task);
+    // A cancellation cuts a warning short, and a second one the grace period.
+    if (is_cancelled && known.stop_kind == StopKind::with_warning && *job.description->spec.stop)
       known.told_to_end.reset();
-    end(now, fence, known, kind);
+    if (has_task(*placed.killed, fence.task) && !std::exchange(known.is_killed, true)) {
+      known.told_to_end.reset();
+      output_.killed.insert(fence);
+      end(now, fence, known);
+    }
+    end(now, fence, known,
+        *placed.is_preempted && !is_cancelled ? StopKind::with_warning : StopKind::with_grace);
   }
   if (!known.started_at) return;
   if (is_service(*view.state.find_job(placed.job)->description))

@@ -115,7 +115,7 @@ void set_command(const EngineOptions& options, const WorkerSize& size, Json& spe
 }
 
 Result<JobManifest> build_job(const EngineOptions& options, std::uint64_t number) {
-  constexpr int grace_seconds = 120;
+  constexpr int grace_seconds = 600;  // the longest handover_time
   constexpr int image_pull_seconds = 300;
   constexpr int retention_seconds = 86400;
   const KubernetesOptions& kubernetes = options.pool.kubernetes;

@@ -238,7 +238,15 @@ void RequestRouter::dispatch(ClientSession& session, const OpenQuestion& questio
           [&](wire::SubmitJob& asked) { submit_job(submit_context_, session, question, asked); },
           [&](const wire::RerunJob& asked) { rerun_job(rerun_context_, session, question, asked); },
           [&](const wire::CancelJob& asked) {
-            change(asked.job, command::Cancel{asked.job, asked.tasks, now(), by(asked.job)});
+            // An entry can be applied twice, so that of a first cancellation must not kill.
+            const ClusterState* known = change_context_.replicated.known_state();
+            const bool kills = *asked.kills && known != nullptr &&
+                               std::ranges::any_of(known->placed_of(asked.job), [&](AttemptId id) {
+                                 return !cancelled_tasks(*known->find_job(asked.job),
+                                                         *known->find_placed(id), asked.tasks)
+                                             .empty();
+                               });
+            change(asked.job, command::Cancel{asked.job, asked.tasks, now(), by(asked.job), kills});
           },
           [&](const wire::RequeueJob& asked) {
             change(asked.job,

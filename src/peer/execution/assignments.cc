@@ -87,7 +87,9 @@ void Assignments::perform(WorkerOutput output) {
     if (deps_.preparation.stop(attempt))
       failed(attempt, Cancelled{});
     else
-      deps_.keeper.send(wire::to_keeper::End{attempt, false, output.stop_kinds[attempt]});
+      deps_.keeper.send(wire::to_keeper::End{.attempt = attempt,
+                                             .kind = output.stop_kinds[attempt],
+                                             .kills = output.killed.contains(attempt)});
   }
   for (const Fence& attempt : output.end_waiting)
     deps_.keeper.send(wire::to_keeper::End{attempt, true});

@@ -28,6 +28,7 @@
 #include "peer/execution/measurement/gpu_monitor.h"
 #include "peer/execution/measurement/idle_limits.h"
 #include "peer/execution/measurement/job_monitor.h"
+#include "peer/execution/measurement/stall_limits.h"
 #include "peer/execution/neighbours.h"
 #include "peer/execution/output/output_feed.h"
 #include "peer/execution/output/output_sources.h"
@@ -120,6 +121,7 @@ class Execution {
   GpuMonitor gpu_monitor_;
   JobMonitor job_monitor_;
   IdleLimits idle_limits_;
+  StallLimits stall_limits_;
   EvictionNotices eviction_notices_;
   JobPythons pythons_;
   JobInputs inputs_;

@@ -72,7 +72,7 @@ void JobMonitor::take(const wire::from_keeper::Running& running) {
   if (!running.started_at) return;
   auto tree = *running.pid > 0 ? std::make_shared<TreeProbe>(*running.pid) : nullptr;
   attempts_.try_emplace(running.attempt,
-                        Attempt{running.job, *running.started_at, std::move(tree)});
+                        Attempt{running.job, *running.started_at, *running.pid, std::move(tree)});
 }
 
 void JobMonitor::take(const wire::from_keeper::Ended& ended) {
@@ -227,6 +227,13 @@ std::optional<wire::MachineResources> JobMonitor::live_resources_of(const JobRec
     own.idle.clear();
   }
   return own;
+}
+
+std::map<Fence, pid_t> JobMonitor::first_processes() const {
+  std::map<Fence, pid_t> all;
+  for (const auto& [fence, attempt] : attempts_)
+    if (attempt.pid > 0) all.emplace(fence, attempt.pid);
+  return all;
 }
 
 std::vector<wire::IdleGpu> JobMonitor::idle_gpus() const {

@@ -38,12 +38,15 @@ class JobMonitor {
   /// Returns the measurements that are in progress. They supersede this machine's stored record.
   std::optional<wire::MachineResources> live_resources_of(const JobRecord& job) const;
   std::vector<wire::IdleGpu> idle_gpus() const;
+  /// Returns the first process of each attempt in which that is running.
+  std::map<Fence, pid_t> first_processes() const;
   ResourceStore& store() { return store_; }
 
  private:
   struct Attempt {
     JobId job;
     Instant started_at;
+    pid_t pid = 0;
     std::shared_ptr<TreeProbe> tree;  ///< null if its first process has exited
     std::optional<TimedUsage> last = {};
     std::uint64_t peak_mapped_file_bytes = 0;
