@@ -39,7 +39,7 @@ std::optional<LimitExceeded> LimitWatch::poll() {
   if (!due_at_ms_ || started_ms < *due_at_ms_) return std::nullopt;
   const std::optional<LimitExceeded> exceeded = cgroup_ ? poll_cgroup() : sample();
   if (exceeded && limits_.is_enforced) limits_ = {};
-  schedule(excess_bytes_ != 0
+  schedule(excess_bytes_ != 0 && !has_reported_memory_
                ? 0
                : (posix::awake_clock().since_epoch_ms - started_ms) * sample_pause_factor);
   return exceeded;
@@ -55,14 +55,18 @@ std::optional<LimitExceeded> LimitWatch::poll_cgroup() {
 std::optional<LimitExceeded> LimitWatch::sample() {
   const std::uint64_t limit_bytes = limits_.memory_bytes != 0 ? limits_.memory_bytes : UINT64_MAX;
   const posix::ProcessUsage usage = posix::measure_usage(posix::descendants(false), limit_bytes);
+  const std::uint64_t previous =
+      std::exchange(excess_bytes_, usage.memory_bytes > limit_bytes ? usage.memory_bytes : 0);
+  // The list is read again, because a process may have forked during the measurement.
+  if (previous != 0 || excess_bytes_ != 0)
+    posix::set_first_oom_victims(posix::descendants(false), excess_bytes_ != 0);
   if (limits_.processes != 0 && usage.threads > limits_.processes)
     return LimitExceeded{LimitExceeded::Resource::processes, std::exchange(limits_.processes, 0),
                          usage.threads};
   // One sample can count pages twice, if a process forks or exits meanwhile.
-  const std::uint64_t previous =
-      std::exchange(excess_bytes_, usage.memory_bytes > limit_bytes ? usage.memory_bytes : 0);
-  if (previous == 0 || excess_bytes_ == 0) return std::nullopt;
-  return LimitExceeded{LimitExceeded::Resource::memory, std::exchange(limits_.memory_bytes, 0),
+  if (previous == 0 || excess_bytes_ == 0 || std::exchange(has_reported_memory_, true))
+    return std::nullopt;
+  return LimitExceeded{LimitExceeded::Resource::memory, limits_.memory_bytes,
                        std::max(previous, usage.memory_bytes)};
 }
 

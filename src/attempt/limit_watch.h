@@ -11,7 +11,8 @@ namespace gpl::attempt {
 
 /// Detects that the processes below a guard exceed their limits. It uses a cgroup if the limits are
 /// enforced and one is delegated, and otherwise samples /proc. It lives for one attempt, and
-/// reports each limit at most once.
+/// reports each limit at most once. While they exceed their memory, they are the OOM killer's first
+/// victims.
 class LimitWatch {
  public:
   LimitWatch() = default;
@@ -33,6 +34,7 @@ class LimitWatch {
   std::unique_ptr<posix::JobCgroup> cgroup_;
   std::optional<std::int64_t> due_at_ms_;
   std::uint64_t excess_bytes_ = 0;  ///< the previous sample, if it was above the limit
+  bool has_reported_memory_ = false;
 };
 
 }  // namespace gpl::attempt

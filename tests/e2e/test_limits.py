@@ -57,7 +57,7 @@ def test_a_job_with_too_many_processes_is_killed(enforcing):
 def test_the_oom_killer_prefers_a_job_to_its_guard(peer, run):
     own = int(pathlib.Path("/proc/self/oom_score_adj").read_text())
     script = f"until grep -qx -- {own} /proc/$PPID/oom_score_adj; do :; done; cat /proc/self/oom_score_adj"
-    assert int(run("run", "--", "sh", "-c", script).stdout) == min(max(own, 0) + 500, 1000)
+    assert int(run("run", "--", "sh", "-c", script).stdout) == min(max(own, 0) + 100, 1000)
 
 
 @pytest.mark.parametrize("option, value", [("--limits", "kill"), ("--max-processes", "4194305")])

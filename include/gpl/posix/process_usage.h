@@ -22,10 +22,6 @@ struct ProcessUsage {
 /// page counts once, which walks the page tables.
 ProcessUsage measure_usage(const std::vector<pid_t>& processes, std::uint64_t exact_above_bytes);
 
-/// The number of processes that the kernel has killed for lack of memory since it started. It is 0
-/// where the system does not say.
-std::uint64_t count_oom_kills();
-
 /// Makes the kernel's OOM killer prefer the children that this process starts between `raise` and
 /// `restore`. Inheriting the score is cheaper than opening each child's file in /proc.
 class OomScore {
@@ -40,5 +36,9 @@ class OomScore {
   Fd file_;
   int own_ = 0;
 };
+
+/// Makes these processes the OOM killer's first victims, or gives them the score of
+/// `OomScore::raise` again. Their later children inherit it.
+void set_first_oom_victims(const std::vector<pid_t>& processes, bool are_first);
 
 }  // namespace gpl::posix

@@ -35,6 +35,15 @@ std::uint64_t proportional_bytes(pid_t process) {
   return rollup.empty() ? resident : std::min(resident, bytes_in(rollup, {"Pss:", "SwapPss:"}));
 }
 
+constexpr int max_oom_score = 1000;
+
+/// Each point weighs as much as a thousandth of the machine's memory. The margin is small, so that
+/// a small process with the highest score outranks a job that uses most of the memory.
+int job_oom_score(int supervisor_score) {
+  constexpr int margin = 100;
+  return std::clamp(supervisor_score + margin, margin, max_oom_score);
+}
+
 }  // namespace
 
 ProcessUsage measure_usage(const std::vector<pid_t>& processes, std::uint64_t exact_above_bytes) {
@@ -50,11 +59,6 @@ ProcessUsage measure_usage(const std::vector<pid_t>& processes, std::uint64_t ex
   return usage;
 }
 
-std::uint64_t count_oom_kills() {
-  const Result<std::string> text = read_file_at(AT_FDCWD, "/proc/vmstat", std::size_t{1} << 20U);
-  return text.ok() ? parse_counter(text.value(), "oom_kill").value_or(0) : 0;
-}
-
 OomScore::OomScore() {
   // The file belongs to root unless the process is dumpable. A job's supervisor must not stay so:
   // between vfork and exec, it shares its memory with a process that the job could trace.
@@ -64,9 +68,18 @@ OomScore::OomScore() {
   own_ = number_in<int>(trimmed(read_bytes(file_.get(), 16).value_or(""))).value_or(0);
 }
 
-void OomScore::raise() const { set(std::clamp(own_ + 500, 500, 1000)); }
+void OomScore::raise() const { set(job_oom_score(own_)); }
 
 /// Without /proc, the job runs with its parent's score.
 void OomScore::set(int score) const { (void)write_all(file_.get(), std::to_string(score)); }
+
+void set_first_oom_victims(const std::vector<pid_t>& processes, bool are_first) {
+  const int own = number_in<int>(trimmed(read_proc(::getpid(), "oom_score_adj"))).value_or(0);
+  const std::string score = std::to_string(are_first ? max_oom_score : job_oom_score(own));
+  for (const pid_t process : processes) {
+    const Fd file(::open(proc_path(process, "oom_score_adj").c_str(), O_WRONLY | O_CLOEXEC));
+    if (file.valid()) (void)write_all(file.get(), score);
+  }
+}
 
 }  // namespace gpl::posix

@@ -57,16 +57,13 @@ std::unique_ptr<JobCgroup> JobCgroup::create(const std::string&, const ResourceL
 JobCgroup::~JobCgroup() = default;
 std::optional<LimitExceeded> JobCgroup::exceeded() const { return std::nullopt; }
 
-std::uint64_t count_oom_kills() { return 0; }
-std::vector<pid_t> descendants_holding(int, const std::string&, pid_t) { return {}; }
 std::optional<bool> is_open_for_writing(int, const std::string&) { return std::nullopt; }
 std::vector<pid_t> own_children() { return {}; }
-Fd watch_exit(pid_t) { return {}; }
-std::optional<bool> has_died_of_sigkill(int) { return std::nullopt; }
 
 OomScore::OomScore() = default;
 void OomScore::raise() const {}
 void OomScore::set(int) const {}
+void set_first_oom_victims(const std::vector<pid_t>&, bool) {}
 
 Fd open_file_events() { return {}; }
 int watch_file_events(int, int) { return -1; }
