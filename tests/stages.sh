@@ -81,7 +81,7 @@ stage stacks ecosystem 'Real ML programs on several hosts' \
 stage paths ecosystem 'Paths in Blender, CMake, Lightning and uv, and 400 generated commands. Needs root' \
   watches="$(layers artifact attempt client/inputs client/downloads) tests/paths/* tests/e2e/*project* tests/e2e/*at_home*" \
   -- suite paths
-stage continuity ecosystem 'GROMACS and Blender across interruptions, and the traffic of eight workers. Needs root' \
+stage continuity ecosystem 'Trainers, GROMACS and Blender across interruptions, and eight workers. Needs root' \
   watches="$(layers peer/execution peer/storage peer/results attempt/keeper jobspec/rerun) tests/continuity/*" \
   -- suite continuity
 stage programs ecosystem 'llama.cpp, R, Blender and ffmpeg on unequal workers, and uv and pixi as at home. Needs root' \
