@@ -391,6 +391,14 @@ Status AttemptFolder::set_aside(const std::vector<std::string>& paths,
     return posix::Fd(::openat(at, name.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
   };
   for (std::string path : paths) {
+    const auto placed = [&] { return placed_path(layout.directory, path).value_or(""); };
+    if (path.ends_with('/')) {
+      path.pop_back();
+      (void)posix::unlink_job_path(root, placed(), AT_REMOVEDIR);
+      continue;
+    }
+    if (::faccessat(root, placed().c_str(), F_OK, AT_SYMLINK_NOFOLLOW) != 0 && errno == ENOENT)
+      continue;
     const std::string target = placed_path(layout.directory, interrupted_directory).value_or("") +
                                "/" + enclosed_path(path);
     std::vector<std::string_view> parts = split(target, '/');
@@ -399,7 +407,6 @@ Status AttemptFolder::set_aside(const std::vector<std::string>& paths,
     posix::Fd parent = open_directory(root, ".");
     for (const std::string_view part : parts)
       parent = open_directory(parent.get(), std::string(part));
-    const auto placed = [&] { return placed_path(layout.directory, path).value_or(""); };
     if (!posix::rename_job_path(root, placed(), parent.get(), name) && errno != ENOENT)
       return posix::io_error("cannot move " + relative_path(path) + ", which may be incomplete");
     for (bool is_removed = true; is_removed && path.find('/') != std::string::npos;) {

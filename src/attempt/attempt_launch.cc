@@ -537,6 +537,9 @@ Result<posix::Command> command_of(const AttemptOrder& order, AttemptSite& site,
   Result<std::vector<std::string>> whole = whole_command(spec, staged_files);
   if (!whole.ok()) return std::move(whole).error();
   std::vector<std::string> words = std::move(whole).value();
+  // The peer leaves them in the order only if the attempt resumes.
+  if (order.description.checkpoint)
+    words.append_range(*order.description.checkpoint->resume_arguments);
   if (const Grid* grid = grid_of(order.description))
     if (Status applied = apply_grid_values(*grid, array_task_of(order.fence.task), staged_files,
                                            words, source.asked);

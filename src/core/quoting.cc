@@ -55,4 +55,26 @@ std::string shell_words(const std::vector<std::string>& argv) {
   return line;
 }
 
+Result<std::vector<std::string>> parse_shell_words(std::string_view text) {
+  std::vector<std::string> words;
+  bool is_in_word = false;
+  char quote = 0;
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    const char c = text[at];
+    if (quote == 0 && std::string_view(" \t\n").contains(c)) {
+      is_in_word = false;
+      continue;
+    }
+    if (!std::exchange(is_in_word, true)) words.emplace_back();
+    const bool escapes = c == '\\' && at + 1 < text.size() && quote != '\'' &&
+                         (quote == 0 || std::string_view("\"\\$`").contains(text[at + 1]));
+    if (quote == 0 ? c == '\'' || c == '"' : c == quote)
+      quote = quote == 0 ? c : '\0';
+    else
+      words.back() += escapes ? text[++at] : c;
+  }
+  if (quote != 0) return Error{Code::invalid, "a quote is not closed in " + in_quotes(text)};
+  return words;
+}
+
 }  // namespace gpl

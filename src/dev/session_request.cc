@@ -61,6 +61,7 @@ void inherit_job(JobDescription& job, const client::ChosenJob& origin) {
   if (!job.checkpoint) return;
   job.checkpoint->rerun_of = origin.job.id;
   job.checkpoint->generation = Generation::latest;
+  job.checkpoint->resume_arguments->clear();
   // The outputs include a pattern's saved changes, or newer ones.
   job.checkpoint->resumes = origin.job.status.checkpoint == CheckpointState::saved &&
                             !(has_outputs && *job.checkpoint->is_pattern);

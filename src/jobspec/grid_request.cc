@@ -62,7 +62,8 @@ Status refuse_shared_placeholder(const cli::ParsedOptions& options, const std::s
                                  std::string& faulty) {
   for (const auto& [option, values] : options.values) {
     const auto uses_name = [&](const std::string& value) { return has_placeholder(value, name); };
-    if (option == "env" || option == "grid" || std::ranges::none_of(values, uses_name)) continue;
+    if (has_word("env grid resume-args", option) || std::ranges::none_of(values, uses_name))
+      continue;
     faulty = option;
     return Error{
         Code::invalid,

@@ -548,6 +548,15 @@ constexpr JobOption declared_options[] = {
        return store(parse_duration(text), to.job.checkpoint->every);
      },
      {JobTrait::checkpoint}},
+    {{"resume-args", Kind::value, "ARGS", files_group,
+      "append these arguments to the command whenever a checkpoint is restored, as in "
+      "--resume-args '--resume latest'"},
+     Type::text,
+     everywhere & ~in_functions & ~in_dev,
+     [](Text text, JobRequest& to) {
+       return store(parse_shell_words(text), *to.job.checkpoint->resume_arguments);
+     },
+     {JobTrait::checkpoint}},
     {{"same-path", Kind::flag, "", files_group,
       "mount the job's copy at the project's path even on a machine that has the project itself"},
      Type::flag,

@@ -179,8 +179,9 @@ Result<JobRequest> read_options(const cli::ParsedOptions& given, std::string& fa
   faulty.clear();
   if (Status valid = check_variable_names(options.all("env")); !valid.ok()) return valid.error();
   for (const std::string& entry : options.all("env")) client::add_variable(job.spec, entry);
-  if (options.has("checkpoint-every") && !options.has("checkpoint"))
-    return Error{Code::invalid, "--checkpoint-every requires --checkpoint DIR"};
+  for (const std::string name : {"checkpoint-every", "resume-args"})
+    if (options.has(name) && !options.has("checkpoint"))
+      return Error{Code::invalid, "--" + name + " requires --checkpoint DIR"};
   for (const JobOption& option : job_options) {
     if (option.read == nullptr || !options.has(option.row.name)) continue;
     faulty = option.row.name;

@@ -40,7 +40,7 @@ constexpr OptionRule dependent_options[] = {
     {"retries", "retry-on"},
     {"array", "chunk"},
     {"each-file chunk grid grid-file", "skip-existing"},
-    {"checkpoint", "checkpoint-every"},
+    {"checkpoint", "checkpoint-every resume-args"},
     {"nodes", "launcher ranks-per-node"},
     {"nodes serve", "start-timeout"},
     {"array each-line each-file grid grid-file", "max-failures"},

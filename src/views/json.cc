@@ -121,6 +121,8 @@ void add_description(const JobDescription& job, Json& json) {
   json["signal_lead_ms"] = stop.signal == 0 ? Json() : Json(stop.lead.count_ms);
   json["checkpoint"] =
       or_null(job.checkpoint ? relative_path(job.checkpoint->folder) : std::string());
+  json["resume_args"] =
+      job.checkpoint ? *job.checkpoint->resume_arguments : std::vector<std::string>();
   json["retries"] = job.retries;
   json["gpu_idle_limit_ms"] = or_null(*job.gpu_idle_limit);
   json["preemptible"] = *job.preemptible;

@@ -34,10 +34,11 @@ struct StagedMark {
   std::vector<std::string> upper = {};  ///< the stored paths in `work`, if that is an upper layer
 };
 
-/// The stored paths that a job was writing when it was killed: the file `interrupted`.
+/// The stored paths of a failed attempt's incomplete save: the file `interrupted`.
 struct InterruptedSave {
-  std::vector<std::string> paths;
-  std::vector<std::string> logs = {};  ///< presumed to be no part of the save
+  std::vector<std::string> paths;      ///< a directory that the save has created ends with a slash
+  std::vector<std::string> logs = {};  ///< were open, but are presumed to be no part of the save
+  std::string reason = {};             ///< for the user; it is not stored
 };
 
 /// That all that an attempt made lies in `files`: the file `collected`.
@@ -62,7 +63,7 @@ struct CollectedMark {
 ///   stdout, stderr  what it wrote: a byte's place in the file is its place in the stream
 ///   skipped         what of that was given up (kept_output.h)
 ///   times           when it was written, and in which order (the same)
-///   interrupted     a Record with one `path` for each file of a save that SIGKILL cut short
+///   interrupted     a Record with one `path` for each file of an incomplete save
 ///   files/          what the command made
 ///   left_out        a Record with one `message` for each output that could not be collected
 ///   removed         a Record with one `path` for each staged path that the command deleted
@@ -91,8 +92,10 @@ class AttemptFolder {
   static constexpr std::string_view staged_prefix = ".staged-";
   static constexpr const char* overlay_name = "overlay";
   static constexpr const char* synced_name = "synced";
-  /// Exists while the checkpoint directory may hold the torn save of a process that has died.
+  /// Exists while the job's last save looks incomplete.
   static constexpr const char* doubt_name = "doubt";
+  /// Has the target for `last_save_link`.
+  static constexpr const char* last_save_name = "last_save";
   /// In the job's directory. See `set_aside`.
   static constexpr const char* interrupted_directory = "gpl-interrupted";
 
@@ -146,7 +149,7 @@ class AttemptFolder {
   Status write_interrupted(const InterruptedSave& save) const;
   Result<InterruptedSave> interrupted() const;
   /// Moves files below `interrupted_directory`, where they remain output files, and removes the
-  /// directories that this leaves empty. It may be repeated.
+  /// directories that this leaves empty. `paths` is as in InterruptedSave. It may be repeated.
   Status set_aside(const std::vector<std::string>& paths, const JobLayout& layout) const;
   /// Records the files that had only grown at the attempt's latest checkpoint.
   Status write_logs(const std::set<std::string>& paths) const;

@@ -87,6 +87,8 @@ struct CheckpointWish {
   /// `folder` is a glob or ".". A checkpoint then has only the matching files that the job changed.
   Added<bool> is_pattern = {};
   Added<Generation> generation = {};  ///< requires `resumes`
+  /// Appended to the command of an attempt that starts from a checkpoint.
+  Added<std::vector<std::string>> resume_arguments = {};
 
   friend bool operator==(const CheckpointWish&, const CheckpointWish&) = default;
 };

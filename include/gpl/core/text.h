@@ -37,6 +37,8 @@ std::string printable(std::string_view text);
 
 /// Returns a command as it would be typed into a POSIX shell.
 std::string shell_words(const std::vector<std::string>& argv);
+/// The reverse: splits at spaces outside quotes, and expands nothing.
+Result<std::vector<std::string>> parse_shell_words(std::string_view text);
 
 /// 16 digits: how ids of peers and clusters are shown.
 std::string hex(std::uint64_t number);

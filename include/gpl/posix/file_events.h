@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -21,6 +22,7 @@ struct FileEvent {
   int watch = -1;
   std::string name;
   bool is_directory = false;
+  std::uint32_t cookie = 0;  ///< the same for the two events of a rename, and otherwise 0
 };
 
 /// The descriptor is readable while there are events. It is invalid if the system has none.

@@ -18,6 +18,7 @@
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/file_holders.h"
 #include "gpl/posix/job_cgroup.h"
 #include "gpl/posix/packet_socket.h"
 #include "gpl/posix/privileges.h"
@@ -131,6 +132,11 @@ ErrandWords answer_errand(const std::string& name, std::span<const std::string> 
     for (const std::string& word : words) processes.push_back(errand_number<pid_t>(word));
     for (const auto& [inode, path] : posix::sockets_of(processes))
       response.insert(response.end(), {std::to_string(inode), path});
+  } else if (name == "holders" && words.size() == 2) {
+    if (const Result<posix::Fd> directory = posix::open_folder(words[0]); directory.ok())
+      for (const pid_t pid :
+           posix::descendants_holding(directory.value().get(), words[1], ::getppid()))
+        response.push_back(std::to_string(pid));
   } else if (name == "exists" && words.size() == 1) {
     if (const auto exists = posix::exists_at(AT_FDCWD, words[0]); exists.ok())
       response = {exists.value() ? "yes" : "no"};
@@ -163,7 +169,7 @@ void serve_errand(int socket) {
       unpack_errand(posix::read_bytes(files[0], max_errand_bytes).value_or(""));
   if (words.size() < 2) return;
   // The keeper waits for these, so they keep the worker's real ID, and the job cannot stop them.
-  const bool is_awaited = words[1] == "sockets" || words[1] == "exists";
+  const bool is_awaited = words[1] == "sockets" || words[1] == "holders" || words[1] == "exists";
   if (!is_awaited && !posix::leave_worker_account()) return;
   ErrandWords variables = unpack_errand(words[0]);
   std::vector<char*> environment;
@@ -202,6 +208,15 @@ std::map<std::uint64_t, std::string> sockets_in(JobNamespace& space,
   for (std::size_t i = 0; i + 1 < words.size(); i += 2)
     sockets[errand_number<std::uint64_t>(words[i])] = words[i + 1];
   return sockets;
+}
+
+std::vector<pid_t> holders_in(JobNamespace& space, const std::string& directory,
+                              const std::string& path) {
+  std::vector<pid_t> holders;
+  for (const std::string& word :
+       ask_errand(space, {"holders", directory, path}, quick_errand_timeout))
+    holders.push_back(errand_number<pid_t>(word));
+  return holders;
 }
 
 std::optional<bool> exists_in(JobNamespace& space, const std::string& path) {

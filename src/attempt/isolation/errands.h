@@ -23,6 +23,9 @@ Result<std::shared_ptr<JobNamespace>> open_and_await(const std::string& owner,
 /// posix::sockets_of.
 std::map<std::uint64_t, std::string> sockets_in(JobNamespace& space,
                                                 const std::vector<pid_t>& processes);
+/// posix::descendants_holding, for the processes of the namespace.
+std::vector<pid_t> holders_in(JobNamespace& space, const std::string& directory,
+                              const std::string& path);
 /// Returns nothing if the errand fails.
 std::optional<bool> exists_in(JobNamespace& space, const std::string& path);
 /// TempFolder::remove. Does not wait.

@@ -519,8 +519,10 @@ void Keeper::end_attempt(const wire::to_keeper::End& end) {
   if (run == nullptr && !end.revokes.is_default() && !ends_.has(end.attempt))
     return ends_.revoke_unknown(*end.revokes, end.attempt);
   if (run == nullptr || (end.only_waiting && (run->has_begun() || run->follows()))) return;
-  if (held_.end(end.attempt) || (*end.kind == StopKind::prompt && !end.only_waiting))
-    run->stop(*end.kind);
+  if (*end.is_stalled) return run->stop_stalled();
+  // A repeated warning would postpone the SIGTERM.
+  if (held_.end(end.attempt) || (*end.kind != StopKind::with_warning && !end.only_waiting))
+    *end.kills ? run->end({}) : run->stop(*end.kind);
 }
 
 void Keeper::watch_output(const wire::to_keeper::Watch& watch) {

@@ -12,7 +12,6 @@
 #include "attempt/gpu_warnings.h"
 #include "attempt/isolation/errands.h"
 #include "attempt/keeper/required_outputs.h"
-#include "attempt/keeper/restarted_logs.h"
 #include "gpl/attempt/actor_socket.h"
 #include "gpl/attempt/docker_lifeline.h"
 #include "gpl/attempt/job_port.h"
@@ -440,67 +439,27 @@ bool KeptAttempt::take_rest(Moment now) {
     record_unfinished_save();
     if (const Status marked = is_given_up_ ? folder().write_stopped() : success(); !marked.ok())
       note(marked.error().message);
-    if (const std::string warning =
-            restarted_logs_warning(mounts().visible_work_path(), order().description);
-        !warning.empty())
-      tell_user(warning);
   }
   for (const std::string& notice : take_limit_notices()) tell_user(notice);
   return execs_.empty();
 }
 
-bool KeptAttempt::output_reports_sigkill() {
-  return std::ranges::any_of(KeptOutput::streams, [this](wire::OutputStream stream) {
-    constexpr std::uint64_t tail_bytes = 4096;
-    const char* const name = stream == wire::OutputStream::out ? "stdout" : "stderr";
-    const posix::Fd file(::openat(folder().descriptor(), name, O_RDONLY | O_CLOEXEC));
-    const std::uint64_t from = std::max(output_.bytes(stream), tail_bytes) - tail_bytes;
-    return ::lseek(file.get(), static_cast<off_t>(from), SEEK_SET) >= 0 &&
-           reports_sigkill(posix::read_bytes(file.get(), tail_bytes).value_or(""));
-  });
-}
-
 /// The peer saves the last checkpoint, unless the attempt is lost without having been given up.
 void KeptAttempt::record_unfinished_save() {
   const std::unique_ptr<SaveWatch> watch = std::move(save_watch_);
-  std::optional<Interruption> cause = interruption();
-  const bool has_failed =
-      !cause && std::holds_alternative<Exited>(outcome()) && exit_status(outcome()) != 0;
-  const bool is_reported = has_failed && (watch->has_seen_oom_kill() || output_reports_sigkill());
-  const std::optional<Moment> killed_at = watch->killed_at(pid(), is_reported);
-  // A launcher can outlive the writer by any time, and may then have to be stopped itself.
-  if (cause ? killed_at && *killed_at < cause->stopping_since.value_or(cause->at)
-            : is_reported || (has_failed && killed_at))
-    cause = {Interruption::Kind::killed,
-             killed_at.value_or(site().loop.now()),
-             {},
-             cause ? cause->requeued_at : std::nullopt};
-  if ((!cause && !has_failed) || (std::holds_alternative<Lost>(outcome()) && !is_given_up_)) return;
-  const InterruptedSave save = cause ? watch->unfinished_files(*cause) : InterruptedSave();
-  const std::vector<std::string>& paths = save.paths;
-  if (const std::string file = watch->unverified_file(cause, paths); !file.empty())
-    tell_user(
-        "warning: " + printable(relative_path(file)) +
-        " was written shortly before the job ended, and gpl cannot tell here whether that save is "
-        "whole. To resume from the one before, use 'gpl rerun --resume --generation previous'");
-  if (paths.empty() && save.logs.empty()) return;
+  if (std::holds_alternative<Lost>(outcome()) && !is_given_up_) return;
+  const InterruptedSave save = watch->finish(outcome() != Outcome{Exited{0}}, interruption());
+  if (save.paths.empty() && save.logs.empty()) return;
   Status recorded = folder().write_interrupted(save);
   if (!recorded.ok() && site().wants_last_room) {
     site().wants_last_room();
     recorded = folder().write_interrupted(save);
   }
   if (!recorded.ok()) note(recorded.error().message);
-  if (paths.empty()) return;
-  const std::string effect =
-      std::string(". That save is left out of the checkpoint, and moved to ") +
-      AttemptFolder::interrupted_directory + "/, except for files that have only grown" +
-      (*order().description.checkpoint->is_pattern
-           ? ". The job then resumes from its last periodic save (--checkpoint-every)"
-           : "");
-  tell_user("the job was killed while it may have been saving " +
-            printable(relative_path(paths.front())) +
-            (paths.size() > 1 ? " and " + counted(paths.size() - 1, "other file") : "") + effect +
-            ". Save under a temporary name and rename, or exit within --grace");
+  if (!save.reason.empty())
+    tell_user("the job's last save is left out of the checkpoint, because " +
+              printable(save.reason) + ". Its files are in " +
+              AttemptFolder::interrupted_directory + "/");
 }
 
 std::string KeptAttempt::sole_error_output() {

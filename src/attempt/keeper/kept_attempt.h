@@ -82,7 +82,6 @@ class KeptAttempt : public AttemptRun {
   void report_reads(const std::vector<const Placeholders::Row*>& rows);
   void explain_failure();
   void supervise_replica(const ServiceOptions& service);
-  bool output_reports_sigkill();
   void record_unfinished_save();
   void tell_user(const std::string& message);
   void read(std::size_t stream);

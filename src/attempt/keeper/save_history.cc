@@ -1,105 +1,345 @@
 #include "attempt/keeper/save_history.h"
 
 #include <algorithm>
-#include <functional>
-#include <iterator>
-#include <string_view>
+#include <format>
+#include <ranges>
+#include <utility>
+
+#include "gpl/core/job_paths.h"
+#include "gpl/core/text.h"
 
 namespace gpl::attempt {
 namespace {
 
-/// A job that has written nothing for this long before its kill had finished its last save.
-constexpr Duration max_pause_when_stopping = seconds(30);
-/// A process that holds a GPU takes seconds from its death to being reported.
-constexpr Duration max_teardown = seconds(10);
-/// The keeper may learn of a request before it learns of the writes that preceded it.
-constexpr Duration max_event_delay = milliseconds(150);
+constexpr std::uint64_t small_file_bytes = std::uint64_t{1} << 20U;
+constexpr const char* was_open = "was still open";
+constexpr const char* has_fewer_files = "is in a save with fewer files than the one before";
+constexpr const char* has_fewer_bytes = "is in a save that is much smaller than the one before";
 
-std::string directory_of(const std::string& path) { return path.substr(0, path.rfind('/') + 1); }
+std::string kind_of_path(std::string_view path) {
+  std::string kind(path);
+  std::erase_if(kind, [](char c) { return (c >= '0' && c <= '9') || c == '\n'; });
+  return kind;
+}
+
+bool is_numbered(std::string_view path) {
+  return path.substr(path.rfind('/') + 1).find_first_of("0123456789") != path.npos;
+}
+
+/// A counter or a name may well become shorter.
+bool is_far_smaller(std::uint64_t bytes, std::uint64_t before) {
+  return bytes == 0 ? before > 0 : bytes + 64 < before && bytes < before / 4 * 3;
+}
 
 }  // namespace
 
-void SaveHistory::modified(const std::string& path, Moment now) {
-  const auto [file, is_new] = files_.try_emplace(path, File{now, {}});
-  if (is_new || !file->second.closed_at) return;
-  saved_at_ = std::max(saved_at_, file->second.began_at);
-  file->second = {now, {}};
-}
-
-void SaveHistory::closed(const std::string& path, Moment now) {
-  File& file = files_.try_emplace(path, File{now, {}}).first->second;
-  file.closed_at = now;
-  file.was_seen = true;
-  file.has_outlasted_save = file.began_at < saved_at_;
-}
-
-void SaveHistory::found(const std::string& path, Moment now) {
-  files_.try_emplace(path, File{now, now, false});
-}
-
-bool SaveHistory::has_outlasted_save(const std::string& path) const {
-  const auto file = files_.find(path);
-  return file != files_.end() && (file->second.closed_at ? file->second.has_outlasted_save
-                                                         : file->second.began_at < saved_at_);
-}
-
-void SaveHistory::renamed_to(const std::string& path, Moment now) {
-  saved_at_ = now;
-  files_.erase(path);
-  const std::string directory = directory_of(path);
-  for (auto file = files_.lower_bound(directory);
-       file != files_.end() && file->first.starts_with(directory);)
-    file = file->second.closed_at ? files_.erase(file) : std::next(file);
-}
-
-void SaveHistory::removed(const std::string& path) {
-  files_.erase(path);
-  files_.erase(files_.lower_bound(path + '/'), files_.lower_bound(path + char{'/' + 1}));
-}
-
-InterruptedSave SaveHistory::unfinished_files(
-    const Interruption& interruption, const std::function<bool(const std::string&)>& is_log) const {
-  using Kind = Interruption::Kind;
-  const std::optional<Moment>& asked_at = interruption.stopping_since;
-  const auto was_hit = [&](const File& file) {
-    const Moment closed_at = *file.closed_at;
-    if (interruption.requeued_at && closed_at <= *interruption.requeued_at + max_event_delay)
-      return false;
-    if (interruption.kind == Kind::terminated)
-      return file.began_at < asked_at && closed_at >= asked_at &&
-             closed_at < interruption.at + milliseconds(500);
-    return (asked_at && closed_at >= *asked_at &&
-            closed_at + max_pause_when_stopping >= interruption.at) ||
-           (interruption.kind == Kind::killed && closed_at + max_teardown >= interruption.at);
-  };
-  // A file without `closed_at` was only created, as a link is.
-  std::vector<const decltype(files_)::value_type*> newest_first;
-  for (const auto& file : files_)
-    if (file.second.closed_at) newest_first.push_back(&file);
-  std::ranges::stable_sort(newest_first, std::greater(),
-                           [](const auto* file) { return file->second.closed_at; });
-  std::optional<Moment> save_began_at;
-  InterruptedSave save;
-  std::vector<std::string>& paths = save.paths;
-  for (const auto* each : newest_first) {
-    const auto& [path, file] = *each;
-    if (is_log(path)) {
-      if (file.was_seen && was_hit(file)) save.logs.push_back(path);
-      continue;
-    }
-    const bool is_in_save = save_began_at && *file.closed_at + max_pause_in_save >= *save_began_at;
-    // An unseen file counts as whole, unless it shares a directory of its own with a cut one.
-    const auto is_beside = [directory = directory_of(path)](const std::string& cut) {
-      return cut.starts_with(directory);
-    };
-    if (file.was_seen ? !is_in_save && !was_hit(file)
-                      : !is_in_save || directory_of(path) == root_ + "/" ||
-                            std::ranges::none_of(paths, is_beside))
-      continue;
-    save_began_at = std::min(save_began_at.value_or(file.began_at), file.began_at);
-    paths.push_back(path);
+SaveHistory::SaveHistory(Duration max_pause, std::string_view inherited, SizeOf size_of)
+    : max_pause_(max_pause), size_of_(std::move(size_of)) {
+  for (const std::string_view line : split(inherited, '\n')) {
+    const std::vector<std::string_view> words = split(line, ' ');
+    if (words.size() < 3) continue;
+    inherited_.last_kind = line.substr(words[0].size() + words[1].size() + 2);
+    inherited_.kinds[inherited_.last_kind] = {number_in<std::uint64_t>(words[0]).value_or(0),
+                                              number_in<std::uint64_t>(words[1]).value_or(0)};
   }
-  return save;
+}
+
+void SaveHistory::mark_as_log(const std::string& path) {
+  if (!std::exchange(files_[path].is_log, true)) log_kinds_.insert(kind_of_path(path));
+}
+
+bool SaveHistory::is_log(const std::string& path) const {
+  const auto file = files_.find(path);
+  return file != files_.end() && file->second.is_log;
+}
+
+bool SaveHistory::has_paused(Moment now) {
+  for (const std::string& path : std::views::reverse(members_))
+    if (const auto file = files_.find(path); file != files_.end() && file->second.is_in_saves() &&
+                                             now - file->second.written_at < max_pause_)
+      return false;
+  return true;
+}
+
+void SaveHistory::start_save() {
+  constexpr std::size_t max_shapes = 1000;
+  std::size_t shape = 0;
+  for (const std::string& path : members_)
+    if (const File& file = files_[path];
+        file.last.exists && !file.is_directory && file.is_in_saves())
+      shape += std::hash<std::string>()(kind_of_path(path));
+  if (shape != 0 && known_shapes_.size() < max_shapes) known_shapes_.try_emplace(shape, save_);
+  ++save_;
+  members_.clear();
+  new_directory_kinds_.clear();
+}
+
+void SaveHistory::join_save(const std::string& path, File& file) {
+  if (file.last.save == save_ && file.is_in_saves()) return;
+  file.before = std::exchange(file.last, {save_});
+  if (file.is_in_saves()) members_.push_back(path);
+}
+
+SaveHistory::File& SaveHistory::begin(const std::string& path, Moment now, bool is_directory) {
+  // A file that stays open and grows slowly while others are written is a log.
+  std::erase_if(open_, [&](const std::string& other) {
+    const auto age_ms = static_cast<std::uint64_t>((now - files_[other].began_at).count_ms);
+    if (now - files_[other].began_at < max_pause_) return false;
+    if (size_of_(other) <= small_file_bytes * (1 + age_ms / 1000)) mark_as_log(other);
+    return true;
+  });
+  File& file = files_[path];
+  const bool is_quick = file.writes > 0 && now - file.written_at < max_pause_;
+  file.is_solo = is_quick && (file.is_solo || file.last.order == order_) && !is_directory;
+  file.quick_writes = is_quick && !is_directory ? file.quick_writes + 1 : 0;
+  bool is_repeated = file.last.save == save_ && file.writes > 0;
+  // The directories step-2 and step-3 belong to different saves, unlike step-2/rank0 and rank1.
+  const bool names_save = is_directory && is_numbered(path) &&
+                          !new_directory_kinds_.contains(kind_of_path(ancestor_of(path, 1)));
+  if (names_save && new_directory_kinds_.contains(kind_of_path(path))) is_repeated = true;
+  if (file.is_in_saves() && (is_repeated || has_paused(now))) start_save();
+  if (is_directory && is_numbered(path)) new_directory_kinds_.insert(kind_of_path(path));
+  join_save(path, file);
+  file.last.exists = true;
+  file.began_at = file.written_at = now;
+  if (!file.is_log && !file.is_solo) file.last.order = ++order_;
+  ++file.writes;
+  file.is_directory = is_directory;
+  file.is_open = file.is_renamed = false;
+  file.outlasts_since.reset();
+  return file;
+}
+
+bool SaveHistory::modified(const std::string& path, Moment now) {
+  if (const auto file = files_.find(path); file != files_.end() && file->second.is_open) {
+    file->second.written_at = now;
+    return false;
+  }
+  begin(path, now, false).is_open = true;
+  // A link is never closed.
+  constexpr std::size_t max_candidates = 64;
+  if (open_.size() < max_candidates) open_.insert(path);
+  return true;
+}
+
+void SaveHistory::note_completed(const File& file, Moment now) {
+  for (const std::string& path : open_)
+    if (File& other = files_[path]; other.began_at <= file.began_at && !other.outlasts_since)
+      other.outlasts_since = now;
+}
+
+void SaveHistory::closed(const std::string& path, Moment now, Change change) {
+  // It may have been opened for writing and left as it was.
+  const auto found = files_.find(path);
+  if (found == files_.end() || !std::exchange(found->second.is_open, false)) return;
+  File& file = found->second;
+  file.last.size_bytes = size_of_(path);
+  open_.erase(path);
+  note_completed(file, now);
+  // A small file that stayed open beyond another is a log too. A numbered one may be a rank's part
+  // of a save, so it must also have been written again.
+  const bool may_be_part = is_numbered(path) || is_numbered(ancestor_of(path, 1));
+  if (file.outlasts_since && file.last.size_bytes <= small_file_bytes &&
+      (may_be_part ? file.written_at : now) - *file.outlasts_since >= milliseconds(200))
+    mark_as_log(path);
+  file.written_at = now;
+  if (change == Change::rewritten || file.is_renamed) {
+    file.was_rewritten = true;
+    file.is_log = false;
+  }
+  if (change == Change::appended && !file.was_rewritten) mark_as_log(path);
+}
+
+void SaveHistory::made_directory(const std::string& path, Moment now) { begin(path, now, true); }
+
+void SaveHistory::removed(const std::string& path, Moment now) {
+  removed_ = {path, files_[path]};
+  std::vector<std::string> paths = {path};
+  for (auto at = files_.lower_bound(path + '/');
+       at != files_.end() && is_at_or_below(at->first, path); ++at)
+    if (at->second.last.exists) paths.push_back(at->first);
+  if (!removed_.second.is_frequent() && has_paused(now)) start_save();
+  for (const std::string& each : paths) {
+    File& file = files_[each];
+    open_.erase(each);
+    file.is_open = file.is_log = false;
+    join_save(each, file);
+    file.last = {save_};
+    file.written_at = now;
+  }
+}
+
+void SaveHistory::renamed_to(const std::string& path, Moment now, bool is_from_removed) {
+  const auto [source, was] = is_from_removed ? removed_ : decltype(removed_)();
+  const bool is_temporary = was.last.save == save_ && was.before.save == 0;
+  if (is_temporary) {
+    constexpr std::size_t max_names = 1000;
+    if (temporary_.size() == max_names) temporary_.clear();
+    temporary_.insert(source);
+    files_.erase(source);
+    files_.erase(files_.lower_bound(source + '/'), files_.lower_bound(source + char{'/' + 1}));
+    std::erase(members_, source);
+    if (was.last.order == order_) --order_;
+  }
+  File& file = begin(path, is_temporary ? was.began_at : now, false);
+  file.written_at = now;
+  file.last.size_bytes = size_of_(path);
+  file.is_renamed = file.was_rewritten = true;
+  file.is_log = false;
+  file.is_open = was.is_open;
+  note_completed(file, now);
+}
+
+std::set<std::string> SaveHistory::closed_between(Moment from, Moment to, Moment begun_by) const {
+  std::set<std::string> paths;
+  for (const auto& [path, file] : files_)
+    if (file.last.exists && !file.is_directory && !file.is_open && file.written_at >= from &&
+        file.written_at <= to && file.began_at <= begun_by)
+      paths.insert(path);
+  return paths;
+}
+
+bool SaveHistory::Summary::resembles(const Summary& other) const {
+  return std::ranges::any_of(kinds,
+                             [&](const auto& each) { return other.kinds.contains(each.first); });
+}
+
+std::map<std::uint64_t, SaveHistory::Summary> SaveHistory::summarise() const {
+  std::map<std::uint64_t, Summary> saves = {{0, inherited_}};
+  for (const auto& [path, file] : files_)
+    for (const Version* version : {&file.before, &file.last}) {
+      if (!version->exists || !file.is_in_saves() || (file.is_directory && !is_numbered(path)))
+        continue;
+      Summary& save = saves[version->save];
+      Summary::Amount& amount = save.kinds[kind_of_path(path)];
+      if (file.is_directory || temporary_.contains(path)) {
+        if (save.last_path.empty()) save.last_path = path;
+        continue;
+      }
+      ++amount.files;
+      amount.bytes += version->size_bytes;
+      save.is_all_renamed = save.is_all_renamed && file.is_renamed;
+      if (version->order < save.last_order) continue;
+      std::tie(save.last_order, save.last_path, save.last_kind) =
+          std::tuple(version->order, path, kind_of_path(path));
+    }
+  return saves;
+}
+
+SaveHistory::Summary::Amount SaveHistory::total(const Summary& save) const {
+  Summary::Amount sum;
+  for (const auto& [kind, amount] : save.kinds) {
+    // An earlier attempt may have counted a log or a status file that it saw only once.
+    const auto file = files_.find(kind);
+    if (file != files_.end() ? !file->second.is_in_saves() : log_kinds_.contains(kind)) continue;
+    sum.files += amount.files;
+    sum.bytes += amount.bytes;
+  }
+  return sum;
+}
+
+const char* SaveHistory::find_shortfall(std::uint64_t number, const Summary& save,
+                                        const Summary& before) const {
+  const Summary::Amount has = total(save);
+  const Summary::Amount had = total(before);
+  // The first save often follows settings, which are not written again.
+  const bool ends_alike =
+      has.files > 0 && save.last_kind == before.last_kind &&
+      save.kinds.at(save.last_kind).files >= before.kinds.at(save.last_kind).files &&
+      had.bytes <= has.bytes + small_file_bytes;
+  // Some saves also have a best model, or a report.
+  std::size_t shape = 0;
+  for (const auto& [kind, amount] : save.kinds)
+    shape += amount.files * std::hash<std::string>()(kind);
+  const bool is_usual = known_shapes_.contains(shape) && known_shapes_.at(shape) < number;
+  if (has.files < had.files && !ends_alike && !is_usual) return has_fewer_files;
+  std::uint64_t comparable_bytes = 0;
+  for (const auto& [kind, amount] : before.kinds)
+    if (save.kinds.contains(kind)) comparable_bytes += amount.bytes;
+  return !save.is_all_renamed && is_far_smaller(has.bytes, comparable_bytes) ? has_fewer_bytes
+                                                                             : nullptr;
+}
+
+/// A save that has lost a file to a dropped one is no longer whole either.
+void SaveHistory::drop_saves(std::set<std::uint64_t>& saves, Verdict& verdict) const {
+  std::multimap<std::uint64_t, std::uint64_t, std::greater<>> replaced;
+  for (const auto& [path, file] : files_)
+    if (file.is_in_saves() && file.before.exists && !file.is_directory)
+      replaced.emplace(file.last.save, file.before.save);
+  for (const auto& [later, earlier] : replaced)
+    if (saves.contains(later)) saves.insert(earlier);
+  for (const auto& [path, file] : std::views::reverse(files_))
+    if (file.is_in_saves() && saves.contains(file.last.save))
+      verdict.dropped.push_back(file.is_directory && file.last.exists ? path + '/' : path);
+}
+
+/// Saves that follow each other without a pause have no bounds. Files that are written in turns,
+/// and so equally often, belong together. Any other one stands alone, like a status file.
+void SaveHistory::judge_frequent_files(const std::set<std::string>& open, Verdict& verdict) const {
+  std::multimap<std::uint64_t, std::string> in_turns;
+  for (const auto& [path, file] : files_)
+    if (!file.is_log && !file.is_solo && file.last.exists && file.quick_writes >= 2)
+      in_turns.emplace(file.writes, path);
+  std::set<std::string> dropped;
+  for (const auto& [path, file] : files_) {
+    if (file.is_log || !file.is_frequent() || !file.last.exists || dropped.contains(path)) continue;
+    const char* fault = nullptr;
+    if (!file.is_solo && in_turns.contains(file.writes - 1)) fault = has_fewer_files;
+    if (!file.is_renamed && !file.is_open &&
+        is_far_smaller(file.last.size_bytes, file.before.size_bytes))
+      fault = has_fewer_bytes;
+    if (!file.is_renamed && open.contains(path)) fault = was_open;
+    if (fault == nullptr) continue;
+    if (verdict.culprit.empty()) std::tie(verdict.culprit, verdict.fault) = std::pair(path, fault);
+    dropped.insert(path);
+    for (auto at = in_turns.lower_bound(file.writes - 1);
+         !file.is_solo && at != in_turns.upper_bound(file.writes + 1); ++at)
+      dropped.insert(at->second);
+  }
+  verdict.dropped.append_range(dropped);
+}
+
+SaveHistory::Verdict SaveHistory::judge(const std::set<std::string>& open) const {
+  Verdict verdict;
+  const std::map<std::uint64_t, Summary> saves = summarise();
+  const auto find_model = [&](std::uint64_t number) -> const Summary* {
+    for (const auto& [earlier, save] : std::views::reverse(saves))
+      if (earlier < number && saves.contains(number) && save.resembles(saves.at(number)))
+        return &save;
+    return nullptr;
+  };
+  std::set<std::uint64_t> dropped;
+  const auto drop = [&](std::uint64_t save, const std::string& path, const char* fault) {
+    dropped.insert(save);
+    std::tie(verdict.culprit, verdict.fault) = std::tie(path, fault);
+  };
+  const auto& [number, last] = *saves.rbegin();
+  if (const Summary* model = find_model(number); model != nullptr && !last.last_path.empty())
+    if (const char* fault = find_shortfall(number, last, *model))
+      drop(number, last.last_path, fault);
+  for (const std::string& path : open) {
+    const auto file = files_.find(path);
+    if (file == files_.end() || !file->second.is_in_saves() || file->second.is_renamed) continue;
+    // The next version of a file that is complete. The comparison has covered the rest.
+    if (temporary_.contains(path) && find_model(file->second.last.save) != nullptr)
+      verdict.dropped.push_back(path);
+    else if (file->second.last.save >= number || file->second.last.size_bytes > small_file_bytes)
+      drop(file->second.last.save, path, was_open);
+  }
+  drop_saves(dropped, verdict);
+  judge_frequent_files(open, verdict);
+
+  const Summary* best = &inherited_;
+  for (const auto& [each, save] : saves)
+    if (!dropped.contains(each) && !save.last_kind.empty() &&
+        (save.resembles(*best) || total(save).bytes >= total(*best).bytes))
+      best = &save;
+  for (const bool is_last : {false, true})
+    for (const auto& [kind, amount] : best->kinds)
+      if ((kind == best->last_kind) == is_last)
+        verdict.last_save += std::format("{} {} {}\n", amount.files, amount.bytes, kind);
+  if (verdict.last_save.size() > 4000) verdict.last_save.clear();
+  return verdict;
 }
 
 }  // namespace gpl::attempt

@@ -8,15 +8,18 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <ranges>
 #include <utility>
 
 #include "gpl/artifact/checkpoint_paths.h"
 #include "gpl/artifact/folder.h"
+#include "gpl/attempt/saves.h"
 #include "gpl/core/command_line.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/file_holders.h"
 #include "gpl/posix/job_files.h"
 
 namespace gpl::attempt {
@@ -24,16 +27,13 @@ namespace {
 
 constexpr std::size_t max_watched_directories = 1024;
 constexpr std::size_t max_watched_files = 100'000;
+/// The ends of so many staged files are read in advance, to recognize the first append to a log.
+constexpr std::size_t max_staged_ends = 256;
+/// A file that is closed this close to the death of the command was closed by that death.
+constexpr Duration death_window = milliseconds(100);
 
 Result<artifact::Folder> read_directory(int work, const std::string& prefix) {
   return artifact::Folder::read(work, prefix.empty() ? "." : prefix.substr(0, prefix.size() - 1));
-}
-
-/// Only for a file that no checkpoint has shown to grow.
-bool is_log_name(const std::string& path) {
-  const std::string_view name = std::string_view(path).substr(path.rfind('/') + 1);
-  return name == "log" || name.ends_with(".log") || name.ends_with(".csv") ||
-         name.ends_with(".jsonl") || name.find("tfevents") != std::string_view::npos;
 }
 
 }  // namespace
@@ -71,13 +71,25 @@ SaveWatch::SaveWatch(AttemptSite& site, const AttemptFolder& folder, const std::
   const std::string start = start_.empty() ? work : work + "/" + start_;
   if (!start_.empty()) start_ += '/';
   if (rest != ".") root_ = rest;
-  history_ = SaveHistory(root_);
-  if (space) kills_.search_in(std::move(space), start);
+  if (space) writers_.search_in(std::move(space), start);
   if (!site.save_events) site.save_events = std::make_shared<SaveEvents>(site.loop);
   events_ = site.save_events;
   if (Result<posix::Fd> opened = posix::open_job_directory(start); opened.ok())
     work_ = std::move(opened).value();
+  history_ = new_history();
   watch_below("", false);
+}
+
+SaveHistory SaveWatch::new_history() const {
+  const std::string link =
+      placed_path(directory_, last_save_link).value_or(last_save_link).substr(start_.size());
+  return {max_pause_in_save(checkpoint_),
+          artifact::read_link(work_.get(), link.c_str()).value_or(""),
+          [this](const std::string& path) -> std::uint64_t {
+            struct stat status = {};
+            ::fstatat(work_.get(), path.c_str(), &status, AT_SYMLINK_NOFOLLOW);
+            return S_ISREG(status.st_mode) ? static_cast<std::uint64_t>(status.st_size) : 0;
+          }};
 }
 
 SaveWatch::~SaveWatch() {
@@ -95,21 +107,53 @@ bool SaveWatch::is_relevant(const std::string& path, bool is_directory) const {
          !has_word(".git __pycache__", base_name(path));
 }
 
-/// Logs stay open until the end, so being open says nothing about a save. A pattern's last save is
-/// dropped as a whole, so a job without any other one would never get further.
-std::function<bool(const std::string&)> SaveWatch::log_test() const {
-  return [this, known = folder_.logs()](const std::string& path) {
-    return is_log_name(path) ||
-           (known ? known->contains(stored(path))
-                  : *checkpoint_.is_pattern && history_.has_outlasted_save(path));
+SaveHistory::Change SaveWatch::compare_end(const std::string& path) {
+  const posix::Fd file =
+      posix::open_job_path(work_.get(), path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+  struct stat status = {};
+  if (::fstat(file.get(), &status) != 0 || !S_ISREG(status.st_mode)) return {};
+  const auto bytes_before = [&](std::uint64_t end) {
+    std::string bytes(std::min<std::uint64_t>(end, 64), '\0');
+    (void)!::pread(file.get(), bytes.data(), bytes.size(), static_cast<off_t>(end - bytes.size()));
+    return bytes;
   };
+  const auto size = static_cast<std::uint64_t>(status.st_size);
+  const auto [old_size, old_end] = std::exchange(ends_[path], {size, bytes_before(size)});
+  // An empty file is a prefix of any save.
+  if (old_size == 0) return {};
+  if (size < old_size || bytes_before(old_size) != old_end) return SaveHistory::Change::rewritten;
+  return size > old_size ? SaveHistory::Change::appended : SaveHistory::Change::unknown;
 }
 
-void SaveWatch::set_doubt(bool is_in_doubt) const {
+SaveHistory::Verdict SaveWatch::judge(const std::set<std::string>& open) {
+  SaveHistory::Verdict verdict = history_->judge(open);
+  // Without the file, the next attempt has nothing to compare its first save with.
+  if (std::exchange(last_save_, verdict.last_save) != verdict.last_save)
+    (void)posix::replace_file_at(folder_.descriptor(), AttemptFolder::last_save_name, last_save_);
+  return verdict;
+}
+
+/// A launcher may outlive the process that was saving, but a job that goes on for long has
+/// probably meant to save less.
+void SaveWatch::review() {
+  const Moment now = loop_.now();
+  const std::set<std::string> open = writers_.open_at_death(now);
+  const bool is_suspect = is_complete_ && !judge(open).culprit.empty();
+  in_doubt_since_ = is_suspect ? std::optional(in_doubt_since_.value_or(now)) : std::nullopt;
+  const Duration patience =
+      open.empty() ? milliseconds(12 * max_pause_in_save(checkpoint_).count_ms) : seconds(60);
+  const bool is_in_doubt = is_suspect && now - *in_doubt_since_ < patience;
   if (is_in_doubt)
     (void)posix::replace_file_at(folder_.descriptor(), AttemptFolder::doubt_name, "");
   else
     ::unlinkat(folder_.descriptor(), AttemptFolder::doubt_name, 0);
+  if (is_in_doubt) review_later();
+}
+
+void SaveWatch::review_later() {
+  if (!review_.pending())
+    review_ = loop_.after(milliseconds(100 + static_cast<std::int64_t>(history_->size() / 10)),
+                          [this] { review(); });
 }
 
 void SaveWatch::watch_below(const std::string& path, bool is_new) {
@@ -131,9 +175,18 @@ void SaveWatch::watch_below(const std::string& path, bool is_new) {
     for (const posix::FolderName& child : listed.value().names) {
       if (!is_relevant(prefix + child.name, child.type == DT_DIR || child.type == DT_UNKNOWN))
         continue;
-      if (child.type == DT_DIR || child.type == DT_UNKNOWN)
-        pending.push_back(prefix + child.name + "/");
-      if (child.type == DT_REG && is_new) history_.found(prefix + child.name, loop_.now());
+      const std::string found = prefix + child.name;
+      if (child.type == DT_DIR || child.type == DT_UNKNOWN) pending.push_back(found + "/");
+      if (is_new && child.type == DT_DIR) history_->made_directory(found, loop_.now());
+      if (child.type != DT_REG) continue;
+      if (is_new) {
+        // Its events may have come before the watch, or may yet come.
+        note_write(found);
+        if (!posix::is_open_for_writing(work_.get(), found).value_or(false))
+          history_->closed(found, loop_.now(), compare_end(found));
+      } else if (ends_.size() < max_staged_ends) {
+        compare_end(found);
+      }
     }
   }
 }
@@ -151,88 +204,89 @@ void SaveWatch::forget_below(const std::string& path) {
   for (const int watch : watches) unwatch(watch);
 }
 
+void SaveWatch::note_write(const std::string& path) {
+  const bool is_new = history_->modified(path, loop_.now());
+  if (!history_->is_log(path)) writers_.note_write(work_.get(), path, is_new, loop_.now());
+}
+
 void SaveWatch::take(const posix::FileEvent& event) {
   using Kind = posix::FileEvent::Kind;
   const std::string path = directories_.at(event.watch) + event.name;
   if (!is_relevant(path, event.is_directory)) return;
-  if (event.kind == Kind::renamed) kills_.note_rename();
-  if (event.kind == Kind::closed) kills_.note_close(path, [&] { return log_test()(path); });
-  if ((event.kind == Kind::created || event.kind == Kind::modified) && !event.is_directory &&
-      !is_log_name(path))
-    kills_.note_write(work_.get(), path);
+  const Moment now = loop_.now();
+  if (!history_->is_log(path)) written_at_ = now;
   if (!is_complete_) return;
   switch (event.kind) {
     case Kind::created:
     case Kind::modified:
-      event.is_directory ? watch_below(path + "/", true) : history_.modified(path, loop_.now());
+      if (!event.is_directory) {
+        note_write(path);
+      } else if (event.kind == Kind::created &&
+                 !std::ranges::contains(directories_ | std::views::values, path + "/")) {
+        history_->made_directory(path, now);
+        watch_below(path + "/", true);
+      }
       break;
     case Kind::closed:
-      history_.closed(path, loop_.now());
+      writers_.note_close(path, now);
+      history_->closed(path, now, compare_end(path));
       break;
     case Kind::renamed:
-      history_.renamed_to(path, loop_.now());
+      history_->renamed_to(path, now, event.cookie == move_cookie_);
       if (event.is_directory) watch_below(path + "/", false);
       break;
     case Kind::gone:
-      history_.removed(path);
+      move_cookie_ = event.cookie;
+      ends_.erase(path);
+      history_->removed(path, now);
       if (event.is_directory) forget_below(path);
       break;
     case Kind::overflow:
       break;
   }
-  is_complete_ = is_complete_ && history_.size() <= max_watched_files;
+  is_complete_ = is_complete_ && history_->size() <= max_watched_files;
+  if (!history_->is_log(path)) review_later();
 }
 
-void SaveWatch::take_pending_events() {
+InterruptedSave SaveWatch::finish(bool has_failed,
+                                  const std::optional<Interruption>& interruption) {
   // Only other attempts can keep the queue filled.
   constexpr int max_reads = 1000;
   for (int reads = 0; reads < max_reads && !events_->dispatch();) ++reads;
-}
-
-std::optional<Moment> SaveWatch::killed_at(pid_t command, bool is_reported) {
-  take_pending_events();
-  return kills_.killed_at(command, is_reported);
-}
-
-InterruptedSave SaveWatch::unfinished_files(const Interruption& interruption) {
-  take_pending_events();
-  const auto is_log = log_test();
+  if (!is_complete_ && !has_failed) return {};
+  if (!is_complete_) replay_file_times();
+  for (const std::string& path : folder_.logs().value_or({}))
+    if (const auto placed = placed_path(directory_, path); placed && placed->starts_with(start_))
+      history_->mark_as_log(placed->substr(start_.size()));
+  std::set<std::string> open = writers_.open_at_death(loop_.now());
+  if (interruption) {
+    // A command may save when it is asked to stop, and then die of the same signal.
+    const Moment from = interruption->at + milliseconds(-death_window.count_ms);
+    const Moment asked_at = interruption->stopping_since.value_or(from);
+    open.merge(history_->closed_between(
+        is_complete_ ? std::max(from, asked_at) : from + seconds(-1), interruption->at + seconds(1),
+        interruption->kind == Interruption::Kind::terminated ? asked_at : loop_.now()));
+  }
+  const SaveHistory::Verdict verdict = judge(open);
   InterruptedSave save;
-  if (is_complete_)
-    save = history_.unfinished_files(interruption, is_log);
-  else if (interruption.kind != Interruption::Kind::terminated)
-    for (const std::string& path : recent_files(interruption, true))
-      (is_log(path) ? save.logs : save.paths).push_back(path);
-  for (std::vector<std::string>* paths : {&save.paths, &save.logs})
-    for (std::string& path : *paths) path = stored(path);
+  if (!has_failed) return save;
+  for (const std::string& path : verdict.dropped)
+    if (!path.ends_with('/'))
+      save.paths.push_back(stored(path));
+    else if (const std::string directory = path.substr(0, path.size() - 1);
+             artifact::covers(checkpoint_, stored(directory)))
+      save.paths.push_back(stored(directory) + "/");
+  for (const std::string& path : open)
+    if (history_->is_log(path)) save.logs.push_back(stored(path));
+  if (!verdict.culprit.empty())
+    save.reason = relative_path(stored(verdict.culprit)) + " " + verdict.fault;
   return save;
 }
 
-std::string SaveWatch::unverified_file(const std::optional<Interruption>& interruption,
-                                       const std::vector<std::string>& known) const {
-  if (is_complete_ || (*checkpoint_.is_pattern && !known.empty())) return "";
-  const auto is_log = log_test();
-  // Once one file is torn, the files before it may be the rest of its save.
-  for (const std::string& path : recent_files(
-           interruption.value_or(Interruption{Interruption::Kind::killed, loop_.now(), {}, {}}),
-           known.empty()))
-    if (!is_log(path) && std::ranges::count(known, stored(path)) == 0) return stored(path);
-  return "";
-}
-
-/// Without events: a rename changes the directory, so a file that is newer was written in place.
-std::vector<std::string> SaveWatch::recent_files(const Interruption& interruption,
-                                                 bool only_in_place) const {
-  constexpr Duration save_window = seconds(30);
-  const Moment now = loop_.now();
-  Duration age = std::max(now + save_window - interruption.at,
-                          now - interruption.stopping_since.value_or(now));
-  // A job saves before it asks to be requeued. The margin covers the rounding of the clocks.
-  if (interruption.requeued_at)
-    age = std::min(age, now - (*interruption.requeued_at + milliseconds(3)));
-  const std::int64_t since_ms =
-      std::max(started_at_.since_epoch_ms, posix::wall_clock().since_epoch_ms - age.count_ms);
-  std::vector<std::string> paths;
+/// Without events, each file counts as written once, at its modification time. A rename changes
+/// the directory, so a file that is no newer than that may have been renamed into place.
+void SaveWatch::replay_file_times() {
+  std::multimap<std::int64_t, std::pair<std::string, bool>> written;
   for (std::vector<std::string> pending = {""}; !pending.empty();) {
     const std::string prefix = std::move(pending.back());
     pending.pop_back();
@@ -244,16 +298,25 @@ std::vector<std::string> SaveWatch::recent_files(const Interruption& interruptio
           ::fstatat(directory.value().fd.get(), child.name.c_str(), &status, AT_SYMLINK_NOFOLLOW) !=
               0)
         continue;
-      const std::int64_t written_ns = posix::mtime_ns(status);
+      const std::int64_t at_ns = posix::mtime_ns(status);
       if (S_ISDIR(status.st_mode))
         pending.push_back(prefix + child.name + "/");
-      else if (S_ISREG(status.st_mode) && written_ns / 1'000'000 >= since_ms &&
-               (!only_in_place || written_ns > posix::ctime_ns(directory.value().status) ||
-                status.st_size == 0))
-        paths.push_back(prefix + child.name);
+      else if (S_ISREG(status.st_mode) && at_ns / 1'000'000 >= started_at_.since_epoch_ms)
+        written.emplace(
+            at_ns / 1'000'000,
+            std::pair(prefix + child.name,
+                      status.st_size > 0 && at_ns <= posix::ctime_ns(directory.value().status)));
     }
   }
-  return paths;
+  history_ = new_history();
+  const Moment epoch = loop_.now() + milliseconds(-posix::wall_clock().since_epoch_ms);
+  for (const auto& [at_ms, file] : written) {
+    const auto& [path, may_be_renamed] = file;
+    const Moment at = epoch + milliseconds(at_ms);
+    may_be_renamed ? history_->renamed_to(path, at, false)
+                   : static_cast<void>(history_->modified(path, at));
+    history_->closed(path, at, compare_end(path));
+  }
 }
 
 }  // namespace gpl::attempt

@@ -3,11 +3,12 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
-#include "attempt/keeper/hidden_kills.h"
 #include "attempt/keeper/save_history.h"
+#include "attempt/keeper/save_writers.h"
 #include "gpl/attempt/attempt_run.h"
 #include "gpl/core/job.h"
 #include "gpl/posix/file_events.h"
@@ -32,8 +33,8 @@ class SaveEvents {
   std::map<int, SaveWatch*> owners_;
 };
 
-/// Records which files in an attempt's checkpoint directory were written under their final names.
-/// After a SIGKILL, such a file may be part of an unfinished save. A renamed file is complete.
+/// Observes how an attempt writes its checkpoint. It tells the peer, through the attempt's
+/// directory, while the last save looks incomplete.
 class SaveWatch {
  public:
   /// Must be created before the command starts. `work` is the private copy as the job sees it.
@@ -43,29 +44,27 @@ class SaveWatch {
   SaveWatch(const SaveWatch&) = delete;
   SaveWatch& operator=(const SaveWatch&) = delete;
 
-  /// Once no process is left: the files of a save that was cut short.
-  InterruptedSave unfinished_files(const Interruption& interruption);
-  /// Likewise: a file that may be torn although `known` lacks it, or "". It exists only where file
-  /// events are missing.
-  std::string unverified_file(const std::optional<Interruption>& interruption,
-                              const std::vector<std::string>& known) const;
-  /// Likewise. See HiddenKills::killed_at.
-  std::optional<Moment> killed_at(pid_t command, bool is_reported);
-  bool has_seen_oom_kill() const { return kills_.has_seen_oom_kill(); }
+  /// When the job last wrote to its checkpoint, other than to a log. Unset without file events.
+  std::optional<Moment> written_at() const { return written_at_; }
+  /// Once no process is left: what the checkpoint must leave out.
+  InterruptedSave finish(bool has_failed, const std::optional<Interruption>& interruption);
 
  private:
   friend class SaveEvents;
   // The paths of these methods are relative to `start_`.
   std::string stored(const std::string& path) const;
   bool is_relevant(const std::string& path, bool is_directory) const;
-  std::function<bool(const std::string&)> log_test() const;
-  void take_pending_events();
-  void set_doubt(bool is_in_doubt) const;
+  SaveHistory new_history() const;
+  SaveHistory::Change compare_end(const std::string& path);
+  SaveHistory::Verdict judge(const std::set<std::string>& open);
+  void review();
+  void review_later();
   void watch_below(const std::string& path, bool is_new);
   void forget_below(const std::string& path);
   void unwatch(int watch);
+  void note_write(const std::string& path);
   void take(const posix::FileEvent& event);
-  std::vector<std::string> recent_files(const Interruption& interruption, bool only_in_place) const;
+  void replay_file_times();
 
   posix::Loop& loop_;
   std::shared_ptr<SaveEvents> events_;
@@ -78,8 +77,15 @@ class SaveWatch {
   Instant started_at_;
   posix::Fd work_;
   std::map<int, std::string> directories_;  ///< by watch; each is "" or ends with a slash
-  SaveHistory history_{root_};
-  HiddenKills kills_{loop_, [this](bool is_in_doubt) { set_doubt(is_in_doubt); }};
+  std::optional<SaveHistory> history_;
+  SaveWriters writers_;
+  /// The size and the last bytes of files, as last seen.
+  std::map<std::string, std::pair<std::uint64_t, std::string>> ends_;
+  std::uint32_t move_cookie_ = 0;  ///< of the last removal
+  std::optional<Moment> written_at_;
+  std::optional<Moment> in_doubt_since_;
+  std::string last_save_;  ///< as the peer knows it
+  posix::Timer review_;
   bool is_complete_ = true;
 };
 

@@ -527,8 +527,8 @@ void JobFiles::warn_of_restarted_logs(const Selection& selection) {
   notices_[restart_cause] =
       "warning: " + *logs.begin() +
       (logs.size() == 1 ? " has" : " and " + counted(logs.size() - 1, "other file") + " have") +
-      " only what the last attempt wrote. To append across attempts, keep a log inside the "
-      "--checkpoint directory. For the earlier versions, run 'gpl get " +
+      " only what the last attempt wrote. To append across attempts, name the file with --out, "
+      "and use --checkpoint. For the earlier versions, run 'gpl get " +
       job_argument(job_) + " " + std::string(wire::earlier_directory) + "'";
 }
 

@@ -177,6 +177,8 @@ void add_description(const wire::JobSummary& summary, Lines& lines) {
       lines.add("signal", signal_words(stop->signal) + ", " + format_duration(stop->lead) +
                               " before SIGTERM");
   }
+  if (job.checkpoint)
+    lines.add("resume args", printable(shell_words(*job.checkpoint->resume_arguments)));
   if (job.retries > 0) lines.add("retries", std::to_string(job.retries));
   if (*job.gpu_idle_limit) lines.add("idle limit", format_duration(**job.gpu_idle_limit));
   if (*job.preemptible) lines.add("kind", "preemptible");

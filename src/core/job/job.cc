@@ -36,6 +36,8 @@ Status validate_checkpoint(const JobDescription& job) {
     return invalid_job("checkpoint: " + before_nul(job.checkpoint->folder) +
                        " is not a subdirectory of the job's directory. Use a relative path "
                        "such as ckpt or runs/ckpt");
+  if (joined(*job.checkpoint->resume_arguments, "").contains('\0'))
+    return invalid_job("resume-args: an argument cannot contain NUL");
   if (job.checkpoint->every < seconds(1) || job.checkpoint->every > longest_duration)
     return invalid_job("checkpoint-every: must be between 1s and " +
                        format_duration(longest_duration));

@@ -164,6 +164,7 @@ Status merge_checkpoint(JobDescription& job, const JobDescription& old,
   if (given.folder != old.checkpoint->folder) job.checkpoint->is_pattern = given.is_pattern;
   job.checkpoint->folder = given.folder;
   if (changes.has("checkpoint-every")) job.checkpoint->every = given.every;
+  if (changes.has("resume-args")) job.checkpoint->resume_arguments = given.resume_arguments;
   return success();
 }
 

@@ -18,9 +18,11 @@
 #include "gpl/attempt/lent_work.h"
 #include "gpl/attempt/output_links.h"
 #include "gpl/attempt/saves.h"
+#include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/privileges.h"
+#include "peer/base/disk_space.h"
 #include "peer/execution/changed_files.h"
 #include "peer/execution/checkpoint_writers.h"
 #include "peer/storage/checkpoint_tree.h"
@@ -50,7 +52,7 @@ class CheckpointSnapshot {
     const bool is_doubtful =
         posix::exists_at(folder_.descriptor(), attempt::AttemptFolder::doubt_name).value_or(false);
     if (is_doubtful && !order_.has_ended)
-      return Error{Code::busy, "a process of the job died while it was saving"};
+      return Error{Code::busy, "the job's last save looks incomplete"};
     if (*wish_.is_pattern && staged_.tree() == nullptr)
       return Error{Code::io, "the list of the job's staged files is no longer stored"};
     const bool has_own = !order_.previous.empty() && !order_.follows_first_node;
@@ -62,8 +64,8 @@ class CheckpointSnapshot {
     std::erase_if(cut.paths, [&](const std::string& path) { return writers.is_log(path, true); });
     if (Status moved = folder_.set_aside(cut.paths, layout_); !moved.ok())
       return moved.error().code == Code::not_found ? save_only_outputs() : moved.error();
-    // The other changes may depend on the torn files, so the last checkpoint stays.
-    if (*wish_.is_pattern && !cut.paths.empty()) return save_only_outputs();
+    for (const std::string& path : cut.paths)
+      if (!path.ends_with('/')) dropped_.insert(path);
     const Result<ChangedFiles> files = list();
     if (!files.ok())
       return files.error().code == Code::not_found ? save_only_outputs() : files.error();
@@ -72,25 +74,69 @@ class CheckpointSnapshot {
       return save_only_outputs();
     if (!loaded.ok() && !cut.paths.empty()) return loaded.error();
     if (writers.is_saving(files.value().entries)) return disturbed();
-    Result<artifact::Intake> intake = store_.intake();
-    if (!intake.ok()) return intake.error();
-    if (Status taken = take_directory(files.value(), writers, intake.value()); !taken.ok())
-      return taken.error();
+    if (Status fits = plan_room(files.value().entries, before); !fits.ok()) return fits.error();
+    if (Status taken = take_directory(files.value(), writers); !taken.ok()) return taken.error();
     // Saved as this node's own, the restored files would hide node 0's newer checkpoints from it.
     if (order_.follows_first_node && !*wish_.is_pattern && is_as_staged(loaded))
       return save_only_outputs();
     std::set<std::string> written = writers.written();
     written.insert(cut.logs.begin(), cut.logs.end());
-    keep_whole_files(before, !cut.paths.empty(), written);
+    keep_whole_files(before, written);
     const bool is_new = compare_with(before, writers);
-    Result<StoredCheckpoint> stored = commit(intake.value(), false);
+    Result<StoredCheckpoint> stored = commit(false);
     if (!stored.ok()) return stored;
     stored.value().is_new_generation = is_new;
     stored.value().is_doubtful = is_doubtful;
+    stored.value().changed_bytes = changed_bytes_;
     return stored;
   }
 
  private:
+  using Paths = std::set<std::string, std::less<>>;
+
+  artifact::Intake& intake() const { return **order_.intake; }
+
+  /// The job's next save must fit once the files that this copy replaces are freed. Until then,
+  /// the copy gives way as soon as the job uses more of the disk.
+  Status plan_room(const std::vector<artifact::Entry>& files, const artifact::Manifest& before) {
+    constexpr std::uint64_t slack_bytes = std::uint64_t{8} << 20U;
+    std::uint64_t kept_bytes = 0;
+    std::uint64_t stored_bytes = 0;
+    for (const artifact::Entry& file : files) {
+      const artifact::TreeEntry* was = before.find(file.path);
+      const bool is_same = was != nullptr && was->mtime_ns == file.mtime_ns;
+      (is_same ? kept_bytes : changed_bytes_) += std::min(file.size_bytes, file.disk_bytes);
+    }
+    for (const artifact::TreeEntry& entry : before.entries)
+      if (artifact::covers(wish_, entry.path)) stored_bytes += entry.size_bytes;
+    const DiskSpace disk = DiskSpace::of(order_.attempt_folder);
+    if (disk.total_bytes == 0 || changed_bytes_ <= slack_bytes) return success();
+    const std::uint64_t freed_bytes = stored_bytes - std::min(stored_bytes, kept_bytes);
+    const std::uint64_t job_bytes =
+        order_.has_ended ? 0 : changed_bytes_ - std::min(changed_bytes_, freed_bytes);
+    // The earlier tries of this save have stored most of it.
+    const std::uint64_t copy_bytes =
+        changed_bytes_ - std::min(changed_bytes_, *order_.intake_bytes);
+    if (disk.free_bytes < copy_bytes + job_bytes + 2 * slack_bytes) return no_room();
+    *order_.intake_bytes = changed_bytes_;
+    min_free_bytes_ = std::min(disk.free_bytes - copy_bytes - slack_bytes, changed_bytes_);
+    return success();
+  }
+
+  bool lacks_room() const {
+    return min_free_bytes_ > 0 && DiskSpace::of(order_.attempt_folder).free_bytes < min_free_bytes_;
+  }
+
+  Error no_room() const {
+    return {Code::too_large, "the disk has no room for a copy of " +
+                                 format_file_size(changed_bytes_) + " beside the job's next save"};
+  }
+
+  static bool is_within(const Paths& paths, std::string_view path) {
+    while (!path.empty() && !paths.contains(path)) path = ancestor_of(path, 1);
+    return !path.empty();
+  }
+
   /// Tells the keeper which files are logs, and returns whether the others make a new generation.
   bool compare_with(const artifact::Manifest& before, const CheckpointWriters& writers) const {
     std::set<std::string> logs;
@@ -154,10 +200,9 @@ class CheckpointSnapshot {
       if (!previous.ok()) return previous.error();
       carried_ = saved_part_of(previous.value(), wish_);
       for (const auto& [path, entry] : carried_)
-        if (!(path + "/").starts_with(attempt::saved_outputs_prefix)) saved_[path] = entry;
+        if (!is_among_saved_outputs(path)) saved_[path] = entry;
     }
-    Result<artifact::Intake> intake = store_.intake();
-    return intake.ok() ? commit(intake.value(), !order_.has_resume_point) : intake.error();
+    return commit(!order_.has_resume_point);
   }
 
   Result<StoredCheckpoint> save_only_outputs() {
@@ -165,8 +210,7 @@ class CheckpointSnapshot {
     if (!order_.follows_first_node || !order_.saves_outputs || !order_.has_resume_point)
       return StoredCheckpoint();
     saved_.clear();
-    Result<artifact::Intake> intake = store_.intake();
-    return intake.ok() ? commit(intake.value(), true) : intake.error();
+    return commit(true);
   }
 
   static Error disturbed() {
@@ -174,7 +218,16 @@ class CheckpointSnapshot {
   }
 
   Result<ChangedFiles> list() const {
-    if (*wish_.is_pattern) return find_changed_files(*order_.description, work_, staged_);
+    if (*wish_.is_pattern) {
+      Result<ChangedFiles> changed = find_changed_files(*order_.description, work_, staged_);
+      if (changed.ok())
+        std::erase_if(changed.value().removed, [&](const std::string& path) {
+          const auto below = dropped_.lower_bound(path + "/");
+          return is_within(dropped_, path) ||
+                 (below != dropped_.end() && is_at_or_below(*below, path));
+        });
+      return changed;
+    }
     artifact::SelectionOptions options;
     options.always = {placed_path(layout_.directory, wish_.folder).value_or(wish_.folder)};
     options.only_always = true;
@@ -186,13 +239,19 @@ class CheckpointSnapshot {
   }
 
   Result<artifact::TreeSnapshot> snapshot(std::vector<artifact::Entry> entries,
-                                          const std::string& cache_key,
-                                          artifact::Intake& intake) const {
+                                          const std::string& cache_key) const {
     auto cache = artifact::StatCache::load(order_.attempt_folder + "/checkpoint", cache_key);
     artifact::place_entries(entries, layout_.directory);
-    auto taken = artifact::snapshot_tree(work_, entries, &cache, intake, posix::wall_clock(),
-                                         [&] { return interrupted_.load(); });
-    if (!taken.ok()) return taken;
+    std::uint64_t polls = 0;
+    bool is_full = false;
+    // The first polls come with each listed file, and the others with what is read.
+    const auto should_stop = [&] {
+      is_full = ++polls > entries.size() && lacks_room();
+      return is_full || interrupted_.load();
+    };
+    auto taken =
+        artifact::snapshot_tree(work_, entries, &cache, intake(), posix::wall_clock(), should_stop);
+    if (!taken.ok()) return is_full ? no_room() : taken.error();
     (void)cache.save(posix::wall_clock());
     artifact::store_entries(taken.value().manifest.entries, layout_.directory);
     // The next attempt runs in another directory.
@@ -203,22 +262,31 @@ class CheckpointSnapshot {
     return taken;
   }
 
-  Status take_directory(const ChangedFiles& before, CheckpointWriters& writers,
-                        artifact::Intake& intake) {
+  /// The logs come last. They are then read only once, and reach at least as far as the state.
+  Status take_directory(const ChangedFiles& before, CheckpointWriters& writers) {
     if (Status carried = *wish_.is_pattern ? carry_changes(before) : success(); !carried.ok())
       return carried;
-    Result<artifact::TreeSnapshot> taken = snapshot(before.entries, "directory", intake);
-    if (!taken.ok()) return taken.error();
-    const Result<ChangedFiles> after = list();
-    if (!after.ok() || after.value().removed != before.removed ||
-        writers.has_interfered(before.entries, after.value().entries, taken.value().manifest))
-      return disturbed();
-    for (const artifact::Note& note : taken.value().notes)
-      if (note.kind == artifact::Note::Kind::left_out)
-        return Error{Code::io, relative_path(stored_path_at(layout_.directory, note.path)) + " " +
-                                   note.reason};
-    for (const artifact::TreeEntry& entry : taken.value().manifest.entries)
-      place_entry(saved_, entry);
+    const std::set<std::string> logs = writers.find_logs(before.entries);
+    for (const bool takes_logs : {false, true}) {
+      if (takes_logs && logs.empty()) break;
+      std::vector<artifact::Entry> entries = before.entries;
+      std::erase_if(entries, [&](const artifact::Entry& entry) {
+        return entry.type != artifact::EntryType::directory &&
+               logs.contains(entry.path) != takes_logs;
+      });
+      const auto taken = snapshot(std::move(entries), takes_logs ? "logs" : "directory");
+      if (!taken.ok()) return taken.error();
+      if (const Result<ChangedFiles> after = takes_logs ? before : list();
+          !after.ok() || after.value().removed != before.removed ||
+          writers.has_interfered(before.entries, after.value().entries, taken.value().manifest))
+        return disturbed();
+      for (const artifact::Note& note : taken.value().notes)
+        if (note.kind == artifact::Note::Kind::left_out)
+          return Error{Code::io, relative_path(stored_path_at(layout_.directory, note.path)) + " " +
+                                     note.reason};
+      for (const artifact::TreeEntry& entry : taken.value().manifest.entries)
+        place_entry(saved_, entry);
+    }
     return success();
   }
 
@@ -253,12 +321,14 @@ class CheckpointSnapshot {
       place_entry(saved_, link);
   }
 
-  Status take_outputs(artifact::Intake& intake) {
+  Status take_outputs() {
     const std::vector<std::string>& patterns = order_.description->spec.outputs;
     if (!order_.saves_outputs) return success();
     Result<artifact::MadeFiles> made =
         artifact::made_files(work_, staged_.start_mark(work_), layout_.directory);
     if (!made.ok()) return made.error();
+    for (const artifact::Entry& file : made.value().files) replaced_.insert(file.path);
+    replaced_.insert_range(made.value().removed);
     const artifact::PathPatterns declared(patterns);
     const artifact::UnnamedEnvironments environments(made.value().files, patterns);
     std::erase_if(made.value().files, [&](const artifact::Entry& file) {
@@ -268,7 +338,9 @@ class CheckpointSnapshot {
              tree_path_of({order_.attempt, file.path}).size() > artifact::max_path_bytes;
     });
     const std::set<std::string> edits =
-        order_.saves_edits ? select_edits(made.value().files) : std::set<std::string>();
+        order_.saves_edits || saves_unnamed_outputs(*order_.description)
+            ? select_edits(made.value().files)
+            : std::set<std::string>();
     std::map<std::string, artifact::Entry> wanted;
     for (const artifact::Entry& file : made.value().files) {
       if (!edits.contains(file.path) && (order_.skips_directory || !declared.matches(file.path))) {
@@ -289,7 +361,7 @@ class CheckpointSnapshot {
     std::vector<artifact::Entry> entries;
     entries.reserve(wanted.size());
     for (auto& [path, entry] : wanted) entries.push_back(std::move(entry));
-    Result<artifact::TreeSnapshot> taken = snapshot(std::move(entries), "outputs", intake);
+    Result<artifact::TreeSnapshot> taken = snapshot(std::move(entries), "outputs");
     if (!taken.ok()) return taken.error();
     for (artifact::TreeEntry& entry : taken.value().manifest.entries) {
       if (entry.type == artifact::EntryType::directory) continue;
@@ -299,8 +371,7 @@ class CheckpointSnapshot {
     return success();
   }
 
-  /// Carries on the output files of earlier attempts, unless this one has written them again
-  /// and the earlier version is stored as a result.
+  /// Carries on the output files of earlier attempts, unless this one has changed or deleted them.
   Status keep_earlier_outputs(const ContentId& from) {
     if (!order_.saves_outputs) return success();
     const Result<artifact::Manifest> previous = load_or_empty(store_, from);
@@ -309,43 +380,43 @@ class CheckpointSnapshot {
       if (const std::optional<SavedOutput> output = saved_output_at(entry.path);
           output && entry.type != artifact::EntryType::directory &&
           output->attempt != order_.attempt &&
-          (!saved_.contains(tree_path_of({order_.attempt, output->path})) ||
-           !order_.attempts_with_results.contains(output->attempt)))
+          (order_.saves_edits || !is_within(replaced_, output->path)))
         place_entry(saved_, entry);
     return success();
   }
 
-  void keep_whole_files(const artifact::Manifest& before, bool was_cut_short,
-                        const std::set<std::string>& written) {
+  void keep_whole_files(const artifact::Manifest& before, const std::set<std::string>& written) {
+    // Without a checkpoint of its own, a pattern's `before` is the staged tree, which remains.
+    const bool restores = !*wish_.is_pattern || !order_.previous.empty();
     for (const artifact::TreeEntry& entry : before.entries) {
       const auto current = saved_.find(entry.path);
-      if (current == saved_.end()) {
-        if (was_cut_short && artifact::covers(wish_, entry.path) && has_parent(entry.path))
-          saved_[entry.path] = entry;
-      } else if (written.contains(entry.path) && current->second.size_bytes < entry.size_bytes) {
+      if (restores && is_within(dropped_, entry.path) && artifact::covers(wish_, entry.path)) {
+        place_entry(saved_, entry);
+      } else if (current != saved_.end() && written.contains(entry.path) &&
+                 current->second.size_bytes < entry.size_bytes) {
         // A log does not shrink, so this is a slow save over the old file.
         current->second = entry;
       }
     }
   }
 
-  bool has_parent(const std::string& path) const {
-    const auto parent = saved_.find(path.substr(0, path.rfind('/')));
-    return parent != saved_.end() && parent->second.type == artifact::EntryType::directory;
+  std::string staged_last_save() const {
+    const artifact::TreeEntry* link = staged_.tree() != nullptr
+                                          ? staged_.tree()->manifest.find(attempt::last_save_link)
+                                          : nullptr;
+    return link != nullptr ? link->link_target : "";
   }
 
-  void add_former_path() {
-    artifact::TreeEntry link;
-    link.path = former_path_link;
-    link.type = artifact::EntryType::symlink;
-    link.link_target = attempt::AttemptFolder::project_path_in(order_.attempt_folder);
-    if (!link.link_target.empty()) saved_.try_emplace(link.path, link);
+  void add_note(std::string_view path, std::string target) {
+    if (target.empty() || target.size() > artifact::max_path_bytes) return;
+    place_entry(saved_,
+                {std::string(path), artifact::EntryType::symlink, 0, 0, 0, {}, std::move(target)});
   }
 
   /// The outputs come last, so that they are at least as new as the state that has produced them.
-  Result<StoredCheckpoint> commit(artifact::Intake& intake, bool has_only_outputs) {
+  Result<StoredCheckpoint> commit(bool has_only_outputs) {
     const std::size_t without_outputs = saved_.size();
-    if (Status taken = take_outputs(intake); !taken.ok()) return taken.error();
+    if (Status taken = take_outputs(); !taken.ok()) return taken.error();
     for (const ContentId& from : {order_.previous, staged_changes()})
       if (Status kept = keep_earlier_outputs(from); !kept.ok()) return kept.error();
     const bool is_only_edits = order_.saves_edits && has_only_outputs;
@@ -354,15 +425,18 @@ class CheckpointSnapshot {
         ((!is_only_edits && (!*wish_.is_pattern || has_only_outputs)) || order_.previous.empty()))
       return StoredCheckpoint();
     const bool has_outputs = saved_.size() > without_outputs || *wish_.is_pattern;
-    if (!has_only_outputs) add_former_path();
-    // Nothing resumes from edits, so their holder does not need the job's input.
-    Result<artifact::Manifest> tree = is_only_edits || *wish_.is_pattern
-                                          ? manifest_of(saved_)
-                                          : with_checkpoint(store_, *order_.description, saved_);
-    const Result<artifact::Digest> id = tree.ok() ? intake.put_tree(tree.value()) : tree.error();
+    if (!has_only_outputs) {
+      using attempt::AttemptFolder;
+      add_note(former_path_link, AttemptFolder::project_path_in(order_.attempt_folder));
+      add_note(attempt::last_save_link,
+               posix::read_file_at(folder_.descriptor(), AttemptFolder::last_save_name,
+                                   artifact::max_path_bytes)
+                   .value_or(staged_last_save()));
+    }
+    const Result<artifact::Digest> id = intake().put_tree(manifest_of(saved_));
     if (!id.ok()) return id.error();
     const ContentId name(id.value().bytes());
-    if (const auto kept = intake.commit(); !kept.ok()) return kept.error();
+    if (const auto kept = intake().commit(); !kept.ok()) return kept.error();
     if (Status pinned = store_.pin(job_pin(order_.job, name), posix::Durability::none);
         !pinned.ok())
       return pinned.error();
@@ -379,6 +453,10 @@ class CheckpointSnapshot {
   const std::atomic<bool>& interrupted_;
   EntriesByPath saved_;
   EntriesByPath carried_;  ///< the previous checkpoint, if only edits are saved
+  Paths dropped_;          ///< of an incomplete save
+  Paths replaced_;         ///< the files that this attempt has written or deleted
+  std::uint64_t changed_bytes_ = 0;
+  std::uint64_t min_free_bytes_ = 0;
   int omitted_count_ = 0;
 };
 
@@ -398,11 +476,19 @@ Result<StoredCheckpoint> store_checkpoint(const artifact::ChunkStore& store,
                            layout_of(order.description->spec).directory);
   if (order.has_resume_point)
     if (Status kept = staged.keep_manifest(folder.value()); !kept.ok()) return kept.error();
+  if (!*order.intake) {
+    Result<artifact::Intake> intake = store.intake();
+    if (!intake.ok()) return intake.error();
+    order.intake->emplace(std::move(intake).value());
+    *order.intake_bytes = 0;
+  }
   const std::string work = attempt::locate_work(order.attempt_folder);
   Result<StoredCheckpoint> stored =
       CheckpointSnapshot(store, order, folder.value(), staged, interrupted).run(cut.value());
-  if (attempt::locate_work(order.attempt_folder) == work) return stored;
-  return Error{Code::busy, "the job ended while its checkpoint was read"};
+  if (attempt::locate_work(order.attempt_folder) != work)
+    stored = Error{Code::busy, "the job ended while its checkpoint was read"};
+  if (stored.ok() || stored.error().code != Code::busy) order.intake->reset();
+  return stored;
 }
 
 }  // namespace gpl::peer

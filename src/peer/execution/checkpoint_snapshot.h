@@ -4,11 +4,13 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
 
 #include "gpl/artifact/chunk_store.h"
+#include "gpl/artifact/intake.h"
 #include "gpl/core/attempt.h"
 #include "gpl/core/job.h"
 #include "gpl/core/result.h"
@@ -39,19 +41,23 @@ struct CheckpointOrder {
   std::set<std::string> long_open = {};  ///< files that the job wrote throughout the last save
   ContentId older = {};                  ///< the previous generation, if it is recent
   std::shared_ptr<std::map<std::string, std::uint64_t>> first_sizes = {};  ///< of `written`
-  std::set<Fence> attempts_with_results = {};  ///< earlier ones, whose declared files are stored
+  /// Keeps what these calls have read, so that the next one reads only what has changed since.
+  std::shared_ptr<std::optional<artifact::Intake>> intake = {};
+  std::shared_ptr<std::uint64_t> intake_bytes = {};  ///< about as much as it has
 };
 
 struct StoredCheckpoint {
   ContentId tree;  ///< "": there is nothing to save
   bool has_only_outputs = false;
   bool has_outputs = false;
-  bool is_new_generation = false;  ///< more than logs and small side files has changed
-  bool is_doubtful = false;        ///< a process that was writing it has been killed
+  bool is_new_generation = false;   ///< more than logs and small side files has changed
+  bool is_doubtful = false;         ///< the job's last save looked incomplete
+  std::uint64_t changed_bytes = 0;  ///< the job's next save probably needs as much
 };
 
 /// Stores the checkpoint and pins it for the job (blocking). An empty directory is not saved, nor
-/// is one that a node has only restored from node 0. Fails with Code::busy if the job was writing.
+/// is one that a node has only restored from node 0. Fails with Code::busy if the job was writing,
+/// and with Code::too_large if the copy would take room that the job needs.
 Result<StoredCheckpoint> store_checkpoint(const artifact::ChunkStore& store,
                                           const CheckpointOrder& order,
                                           const std::atomic<bool>& interrupted);

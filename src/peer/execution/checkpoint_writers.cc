@@ -98,6 +98,17 @@ bool CheckpointWriters::has_grown(const std::string& path) const {
          std::cmp_greater(status.st_size, saved->size_bytes) && is_log(path);
 }
 
+std::set<std::string> CheckpointWriters::find_logs(
+    const std::vector<artifact::Entry>& files) const {
+  std::set<std::string> logs;
+  for (const artifact::Entry& file : files)
+    if (const artifact::TreeEntry* saved = saved_version(file.path);
+        saved != nullptr && (written_.contains(file.path) || file.size_bytes > saved->size_bytes) &&
+        is_log(file.path))
+      logs.insert(file.path);
+  return logs;
+}
+
 void CheckpointWriters::wait_for(const std::string& path, std::uint64_t size_bytes) {
   if (!awaited_.insert(path).second) return;
   // A save is written at the speed of the disk, unlike a trajectory.
@@ -124,18 +135,20 @@ bool CheckpointWriters::is_saving(const std::vector<artifact::Entry>& files) {
 bool CheckpointWriters::has_interfered(const std::vector<artifact::Entry>& before,
                                        const std::vector<artifact::Entry>& after,
                                        const artifact::Manifest& taken) {
-  // A job may add files to its directory all the time. They belong to the next checkpoint.
-  if (after.size() != before.size() && !*order_.description->checkpoint->is_pattern) return true;
+  // A job may add files all the time. After a while, they are left to the next checkpoint.
+  const bool is_patient = order_.disturbances < 2 * max_waits_for_writers;
+  if (after.size() != before.size() && is_patient && !*order_.description->checkpoint->is_pattern)
+    return true;
   for (const artifact::Entry& was : before) {
     const auto is = std::ranges::lower_bound(after, was.path, {}, &artifact::Entry::path);
-    if (is == after.end() || is->path != was.path) return true;
-    if (is->inode == was.inode && is->size_bytes > was.size_bytes) {
+    const bool is_gone = is == after.end() || is->path != was.path;
+    if (!is_gone && was.type == artifact::EntryType::directory) continue;
+    if (!is_gone && is->inode == was.inode && is->size_bytes > was.size_bytes) {
       written_.insert(was.path);
-    } else if (is->inode != was.inode || is->ctime_ns != was.ctime_ns) {
-      // A pattern also matches status files, which may change faster than the rest can be read.
-      if (!*order_.description->checkpoint->is_pattern || is->size_bytes > max_progress_file_bytes)
-        return true;
-      wait_for(was.path, is->size_bytes);
+    } else if (is_gone || is->inode != was.inode || is->ctime_ns != was.ctime_ns) {
+      // A status file may change faster than the directory can be listed.
+      if (was.size_bytes > max_progress_file_bytes || (is_gone && is_patient)) return true;
+      wait_for(was.path, was.size_bytes);
     }
   }
   for (const std::string& path : written_) {
@@ -166,8 +179,8 @@ bool CheckpointWriters::awaits_survival() {
 bool CheckpointWriters::may_be_between_files(const std::vector<artifact::Entry>& files) {
   if (order_.has_ended || order_.disturbances >= 2 * max_waits_for_writers) return false;
   const std::int64_t now_ms = posix::wall_clock().since_epoch_ms;
-  const std::int64_t pause_ms = std::min(attempt::max_pause_in_save.count_ms,
-                                         order_.description->checkpoint->every.count_ms / 4);
+  const std::int64_t pause_ms =
+      attempt::max_pause_in_save(*order_.description->checkpoint).count_ms;
   bool is_saving = false;
   for (const artifact::Entry& file : files) {
     const std::int64_t age_ms = std::abs(now_ms - file.ctime_ns / 1'000'000);

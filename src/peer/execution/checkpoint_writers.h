@@ -26,6 +26,7 @@ class CheckpointWriters {
                       const std::vector<artifact::Entry>& after, const artifact::Manifest& taken);
   /// Compares only the first and the last chunk of the saved version, unless `is_thorough`.
   bool is_log(const std::string& path, bool is_thorough = false) const;
+  std::set<std::string> find_logs(const std::vector<artifact::Entry>& files) const;
   bool has_grown(const std::string& path) const;
   /// The files that were open or growing.
   const std::set<std::string>& written() const { return written_; }

@@ -8,8 +8,10 @@
 #include "gpl/core/session_edits.h"
 #include "gpl/core/worker_role.h"
 #include "gpl/posix/clock.h"
+#include "peer/base/disk_space.h"
 #include "peer/execution/checkpoint_snapshot.h"
 #include "peer/execution/handover/handover.h"
+#include "peer/storage/checkpoint_tree.h"
 
 namespace gpl::peer {
 namespace {
@@ -62,6 +64,7 @@ void Checkpoints::look() {
     // A job that takes its checkpoint from this one must find it even if this attempt is lost.
     const bool is_urgent = wish && *wish->is_given && job.checkpoint_of(attempt.task) == nullptr;
     const auto [saving, is_new] = saving_.try_emplace(attempt, Saving{placed.job, {}});
+    if (!is_new && !has_room_for_older(saving->second)) free_older(attempt);
     if (!is_new) continue;
     // The previous attempt's output had ended when its last save failed.
     if (wish && troubles_.contains(job.id) && !is_spread(*job.description))
@@ -71,6 +74,34 @@ void Checkpoints::look() {
     if (wish && !is_urgent) saving->second.directory_due = deps_.local.loop.now() + wish->every;
     save_after(attempt, is_urgent ? Duration{} : pause_between_saves(job, {}));
   }
+}
+
+/// The job's next save and its copy must both fit.
+bool Checkpoints::has_room_for_older(const Saving& saving) const {
+  if (saving.save_bytes == 0) return true;
+  const DiskSpace disk = DiskSpace::of(deps_.local.state_folder);
+  return disk.total_bytes == 0 || disk.free_bytes / 3 >= saving.save_bytes;
+}
+
+/// Frees this machine's copy of the previous generation. Returns whether there was one.
+bool Checkpoints::free_older(const Fence& attempt) {
+  const JobRecord* job = deps_.replicated.known_job(saving_.at(attempt).job);
+  const command::Checkpoint* latest = job != nullptr ? job->latest_save_of(attempt.task) : nullptr;
+  if (latest == nullptr || !*latest->older) return false;
+  const ContentId& tree = (*latest->older)->tree;
+  if (!deps_.trees.is_pinned_for(job->id, tree) ||
+      std::ranges::count(job->checkpoint_trees(), tree) > 1)
+    return false;
+  deps_.trees.free(job->id, {tree}, [] {});
+  return true;
+}
+
+/// Deleting its files waits for the disk.
+void Checkpoints::drop_intake(Saving& saving) {
+  if (saving.intake && *saving.intake)
+    deps_.pool.submit([intake = std::move(saving.intake)] { intake->reset(); });
+  saving.intake = std::make_shared<std::optional<artifact::Intake>>();
+  saving.intake_bytes = std::make_shared<std::uint64_t>();
 }
 
 void Checkpoints::save_last(const Fence& attempt) {
@@ -88,8 +119,12 @@ void Checkpoints::save_after(const Fence& attempt, Duration pause) {
 void Checkpoints::take(const Fence& attempt) {
   const ClusterState* state = deps_.replicated.known_state();
   if (state == nullptr) return save_after(attempt, save_again_after);
-  if (state->find_under_way(attempt) == nullptr) return static_cast<void>(saving_.erase(attempt));
   Saving& saving = saving_.at(attempt);
+  if (state->find_under_way(attempt) == nullptr) {
+    drop_intake(saving);
+    return static_cast<void>(saving_.erase(attempt));
+  }
+  if (!saving.intake) drop_intake(saving);
   // Whether its last save is whole is known only once the attempt has ended.
   if (!saving.has_ended &&
       (is_shutting_down_ ||
@@ -120,10 +155,6 @@ void Checkpoints::take(const Fence& attempt) {
   if (saving.skips_directory && deps_.mesh.trusted({}).empty()) return finish(attempt, success());
   const command::Checkpoint* latest = job.latest_save_of(attempt.task);
   const bool is_follower = follows_first_node(job, attempt.task);
-  std::set<Fence> with_results;
-  for (const StoredTasks& row : *job.earlier_attempts)
-    if (row.results.has_declared_files && row.tasks.contains(attempt.task))
-      with_results.insert({row.placing.epoch, row.placing.attempt, attempt.task});
   const CheckpointOrder order{
       .job = saving.job,
       .description = job.description,
@@ -135,8 +166,8 @@ void Checkpoints::take(const Fence& attempt) {
       .disturbances = saving.disturbed,
       .follows_first_node = is_follower,
       .has_ended = saving.has_ended,
-      .saves_outputs =
-          has_edits || (!is_service(*job.description) && !job.description->spec.outputs.empty()),
+      .saves_outputs = has_edits || saves_unnamed_outputs(*job.description) ||
+                       (!is_service(*job.description) && !job.description->spec.outputs.empty()),
       .has_resume_point = latest != nullptr && !has_only_edits(job, *latest),
       .saves_edits = has_edits,
       .skips_directory = saving.skips_directory,
@@ -146,7 +177,8 @@ void Checkpoints::take(const Fence& attempt) {
                    ? (*latest->older)->tree
                    : "",
       .first_sizes = saving.first_sizes,
-      .attempts_with_results = std::move(with_results)};
+      .intake = saving.intake,
+      .intake_bytes = saving.intake_bytes};
   deps_.pool.ask(
       ticket_,
       [order, interrupted = interrupted_, &store = deps_.store] {
@@ -158,6 +190,8 @@ void Checkpoints::take(const Fence& attempt) {
         Saving& current = saving_.at(attempt);
         if (stored.ok() && stored.value().is_new_generation)
           current.generation_at = current.started_at;
+        if (stored.ok())
+          current.save_bytes = std::max(current.save_bytes, stored.value().changed_bytes);
         current.scan_time = is_frequent ? deps_.local.loop.now() - current.started_at : Duration{};
         stored.ok() ? copy(attempt, stored.value()) : finish(attempt, stored.error());
       },
@@ -172,6 +206,7 @@ command::Checkpoint::Keeps Checkpoints::choose_older(const Fence& attempt, const
   const LocalAttempt* own = deps_.attempts.find(attempt);
   const bool is_last = saving_.at(attempt).is_last;
   if (before == nullptr || *before->has_only_outputs ||
+      (!is_last && !has_room_for_older(saving_.at(attempt))) ||
       (is_last && !stored.is_doubtful && own != nullptr && own->outcome == Outcome{Exited{0}}))
     return Keeps::nothing;
   // An attempt that fails soon after it has resumed may have done so because of that checkpoint.
@@ -305,7 +340,10 @@ void Checkpoints::finish(const Fence& attempt, const Status& how) {
   if (saving.has_ended && !saving.is_last) return save_after(attempt, {});
   if (!how.ok() && how.error().code == Code::busy && ++saving.disturbed < most_quick_saves)
     return save_after(attempt, save_again_after);
+  if (!how.ok() && how.error().code == Code::too_large && free_older(attempt))
+    return save_after(attempt, save_again_after);
   saving.disturbed = 0;
+  drop_intake(saving);
   report_to_job(attempt, how);
   const bool is_repeated = saving.skips_directory && troubles_.contains(saving.job);
   std::erase_if(troubles_, [&](const auto& each) {
@@ -337,11 +375,17 @@ void Checkpoints::applied(const command::Checkpoint& checkpoint) {
   if (placed == nullptr) return;
   if (std::ranges::count(checkpoint.holders, deps_.local.identity.peer) > 0)
     deps_.trees.pin(placed->job, checkpoint.tree);
+  // The attempt's staged tree would keep the restored checkpoint on the disk. That of a pattern is
+  // needed for each save.
+  const JobRecord& job = *deps_.replicated.known_job(placed->job);
+  if (const Boxed<CheckpointWish>& wish = job.description->checkpoint;
+      wish && !*wish->is_pattern && *wish->generation != Generation::unsaved &&
+      !*checkpoint.has_only_outputs && checkpoint.was != job.description->tree)
+    deps_.input_pins.unpin(checkpoint.attempt);
   free_unless_needed(placed->job, checkpoint.was);
   if (!checkpoint.older_was->empty()) free_unless_needed(placed->job, *checkpoint.older_was);
   // The nodes that resume from this checkpoint will not write their earlier output files again.
-  const JobRecord& job = *deps_.replicated.known_job(placed->job);
-  if (job.description->spec.outputs.empty()) return;
+  if (job.description->spec.outputs.empty() && !saves_unnamed_outputs(*job.description)) return;
   for (const auto& [attempt, saving] : saving_)
     if (saving.job == job.id && !saving.is_under_way && follows_first_node(job, attempt.task) &&
         first_node_of(*job.description, attempt.task) == checkpoint.attempt.task)

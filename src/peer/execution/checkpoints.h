@@ -19,14 +19,15 @@
 #include "peer/execution/checkpoint_snapshot.h"
 #include "peer/execution/keeper_link.h"
 #include "peer/results/tree_copies.h"
+#include "peer/storage/input_pins.h"
 #include "peer/storage/job_trees.h"
 #include "peer/storage/local_attempts.h"
 
 namespace gpl::peer {
 
-/// Saves the checkpoints of the attempts here, now and then and when they end. One is the job's
-/// tree with that folder as it is now: it is put into the store, fetched by a second peer, and only
-/// then named in the log, which frees the one before. A try that begins later is staged from it.
+/// Saves the checkpoints of the attempts here, now and then and when they end. Each is put into the
+/// store, fetched by a second peer, and only then named in the log, which frees the one before. A
+/// later attempt is staged from the job's files and that checkpoint.
 /// A development session also saves its edits in this way, every few seconds.
 class Checkpoints {
  public:
@@ -39,6 +40,7 @@ class Checkpoints {
     TreeCopies& copies;
     const artifact::ChunkStore& store;
     JobTrees& trees;
+    InputPins& input_pins;
     const LocalAttempts& attempts;
     KeeperLink& keeper;
     /// Called when the last checkpoint of an attempt is saved, or cannot be.
@@ -82,10 +84,16 @@ class Checkpoints {
     std::set<std::string> long_open = {};      ///< see CheckpointOrder
     std::string reported = {};                 ///< the failure that the job was last told of
     std::optional<Moment> generation_at = {};  ///< of the latest new one, or of the first save
+    std::shared_ptr<std::optional<artifact::Intake>> intake = {};  ///< see CheckpointOrder
+    std::shared_ptr<std::uint64_t> intake_bytes = {};
+    std::uint64_t save_bytes = 0;  ///< the most that one of the job's saves has changed
   };
 
   void save_after(const Fence& attempt, Duration pause);
   void take(const Fence& attempt);
+  void drop_intake(Saving& saving);
+  bool has_room_for_older(const Saving& saving) const;
+  bool free_older(const Fence& attempt);
   void copy(const Fence& attempt, const StoredCheckpoint& stored);
   command::Checkpoint::Keeps choose_older(const Fence& attempt, const JobRecord& job,
                                           const StoredCheckpoint& stored) const;

@@ -23,11 +23,7 @@ InputResolution::InputResolution(Dependencies deps, const JobRecord& job, InputT
       target_(target),
       base_(std::move(base)),
       done_(std::move(done)) {
-  is_inherited_ = std::ranges::any_of(job.checkpoints, [&](const command::Checkpoint& saved) {
-    return saved.tree == base_ && *saved.is_inherited;
-  });
   std::vector<ContentId> trees = {base_};
-  if (is_inherited_ && job_->tree != base_) trees.push_back(job_->tree);
   std::erase(trees, ContentId());
   if (deps_.prefetch_pin) trees.clear();  // the prefetch has them, and pins nothing for the job
   base_pin_ = deps_.trees.bring(job, trees, again, ticket_.guard([this](const Status& brought) {
@@ -38,9 +34,7 @@ InputResolution::InputResolution(Dependencies deps, const JobRecord& job, InputT
 InputResolution::~InputResolution() { deps_.pulls.release(base_pin_); }
 
 const CheckpointWish* InputResolution::restored_checkpoint() const {
-  return target_ == InputTarget::directory && job_->checkpoint && base_ != job_->tree
-             ? &*job_->checkpoint
-             : nullptr;
+  return target_ == InputTarget::beside_checkpoint ? &*job_->checkpoint : nullptr;
 }
 
 void InputResolution::fetch() {
@@ -58,12 +52,9 @@ void InputResolution::fetch() {
 
 void InputResolution::store_tree(const InputFetch::Fetched& fetched) {
   const auto compose = [job = job_, checkpoint = restored_checkpoint(), base = base_,
-                        is_inherited = is_inherited_, inputs = fetched.inputs,
-                        intake = fetched.intake, &store = deps_.store]() -> Result<ContentId> {
-    const std::optional<artifact::Digest> base_id = artifact::Digest::from_bytes(base);
-    Result<artifact::Manifest> own = base_id ? store.tree(*base_id) : artifact::Manifest();
-    if (own.ok() && is_inherited)
-      own = with_checkpoint(store, *job, saved_part_of(own.value(), *job->checkpoint));
+                        inputs = fetched.inputs, intake = fetched.intake,
+                        &store = deps_.store]() -> Result<ContentId> {
+    const Result<artifact::Manifest> own = load_or_empty(store, base);
     if (!own.ok()) return own.error();
     // `job` keeps `checkpoint` alive.
     const artifact::Manifest tree = compose_tree(own.value(), inputs, checkpoint);

@@ -8,11 +8,12 @@
 #include <vector>
 
 #include "peer/execution/input_fetch.h"
+#include "peer/storage/time_order.h"
 
 namespace gpl::peer {
 
 /// The tree that inputs are added to. See `is_value_input`.
-enum class InputTarget { directory, arguments };
+enum class InputTarget { directory, beside_checkpoint, arguments };
 
 /// Downloads the inputs of one job into the store, and composes and pins the tree to stage. The
 /// object lives on the loop's thread, and destroying it cancels the work.
@@ -22,11 +23,12 @@ class InputResolution {
   struct Resolved {
     ContentId tree;
     std::string remark = {};  ///< lines for the job's standard error
+    RestoredFiles restored = {};
   };
   /// Errors are those of InputFetch, and of the transfer of the base tree.
   using Done = std::function<void(Result<Resolved>)>;
 
-  /// Starts at once. `base` is the job's own tree, one of its checkpoints, or its arguments, and
+  /// Starts at once. `base` is the job's own tree or its arguments, and
   /// may be empty. `again` is as in JobTrees::bring. `done` is called once, later, and may destroy
   /// the object.
   InputResolution(Dependencies deps, const JobRecord& job, InputTarget target, ContentId base,
@@ -47,7 +49,6 @@ class InputResolution {
   InputTarget target_;
   ContentId base_;
   Done done_;
-  bool is_inherited_ = false;  ///< `base_` is the checkpoint of an earlier job
   std::uint64_t base_pin_ = 0;
   std::optional<InputFetch> fetch_;
   Ticket ticket_;

@@ -14,6 +14,8 @@
 #include "gpl/core/session_edits.h"
 #include "gpl/core/text.h"
 #include "peer/base/task_ranges.h"
+#include "peer/storage/checkpoint_tree.h"
+#include "peer/storage/edit_selection.h"
 
 namespace gpl::peer {
 namespace {
@@ -78,6 +80,7 @@ class ResultMerger {
     for (const auto& [peer, listing] : listings_) add(peer, listing);
     drop_inherited();
     drop_deleted_edits();
+    if (!removers_.empty()) drop_deleted_outputs();
     has_stored_rows(query_.job) ? check_rows() : check_named_workers();
     check_earlier_attempts();
     check_saved_outputs();
@@ -158,6 +161,10 @@ class ResultMerger {
       return static_cast<void>(merged_.removed.emplace(file.task, file.path));
     listed_attempts_.insert(file.attempt);
     const auto& checkpoint = query_.job.description->checkpoint;
+    if (checkpoint) {
+      Fence& remover = removers_[{file.task, file.path}];
+      remover = std::max(remover, file.attempt);
+    }
     if (!unverified_attempts_.contains(file.attempt) &&
         (!was_redone(query_, file.attempt) ||
          (checkpoint && artifact::covers(*checkpoint, file.path))))
@@ -173,8 +180,16 @@ class ResultMerger {
            artifact::covers(*job.description->checkpoint, file.path);
   }
 
-  /// An attempt that resumes finds only the checkpoint directory, and so cannot append elsewhere.
+  /// Whether the attempt that wrote `later` did not find `earlier` in its place.
   bool starts_again(const wire::ResultFile& later, const wire::ResultFile& earlier) const {
+    const JobDescription& job = *query_.job.description;
+    const bool was_restored =
+        job.checkpoint && ((*earlier.stored && (*earlier.stored)->is_declared) ||
+                           (saves_unnamed_outputs(job) && earlier.size_bytes <= max_edit_bytes));
+    return !was_restored && replaces(later, earlier);
+  }
+
+  bool replaces(const wire::ResultFile& later, const wire::ResultFile& earlier) const {
     const auto& checkpoint = query_.job.description->checkpoint;
     if (*later.stored && *earlier.stored && (*later.stored)->content == (*earlier.stored)->content)
       return false;
@@ -206,6 +221,19 @@ class ResultMerger {
     });
   }
 
+  /// An attempt that resumes may delete the output files of earlier ones.
+  void drop_deleted_outputs() {
+    std::erase_if(files_, [this](const auto& each) {
+      const wire::ResultFile& file = each.second.file;
+      for (std::string_view path = file.path; !path.empty(); path = ancestor_of(path, 1))
+        if (const auto remover = removers_.find({file.task, std::string(path)});
+            remover != removers_.end() && file.attempt < remover->second &&
+            !unverified_attempts_.contains(remover->second))
+          return !artifact::covers(*query_.job.description->checkpoint, file.path);
+      return false;
+    });
+  }
+
   void add(PeerId peer, const wire::ResultFile& file) {
     const auto [at, is_new] = files_.try_emplace({file.task, file.path}, Candidate{file, peer});
     if (is_new) return;
@@ -220,8 +248,7 @@ class ResultMerger {
     const std::optional<wire::StoredFile>& same = *other.file.stored;
     if (*other.file.was_restarted || starts_again(kept.file, other.file))
       kept.file.was_restarted = true;
-    if (same && starts_again(kept.file, other.file) &&
-        (same->is_declared || !same->holders.empty()))
+    if (same && replaces(kept.file, other.file) && (same->is_declared || !same->holders.empty()))
       add_earlier(other.listed_by, other.file);
     if (kept.file.attempt != other.file.attempt || !stored || !same ||
         stored->content != same->content)
@@ -412,6 +439,7 @@ class ResultMerger {
   const ResultQuery& query_;
   const ResultListings& listings_;
   std::map<std::pair<TaskId, std::string>, Candidate> files_;
+  std::map<std::pair<TaskId, std::string>, Fence> removers_;
   std::set<Fence> listed_attempts_;
   std::set<Fence> discarded_attempts_;
   std::set<Fence> unverified_attempts_;

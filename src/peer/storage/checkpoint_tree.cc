@@ -55,6 +55,10 @@ std::string tree_path_of(const SavedOutput& output) {
          output.path;
 }
 
+bool is_among_saved_outputs(const std::string& tree_path) {
+  return (tree_path + "/").starts_with(saved_outputs_prefix);
+}
+
 std::optional<SavedOutput> saved_output_at(std::string_view tree_path) {
   if (!tree_path.starts_with(saved_outputs_prefix)) return std::nullopt;
   tree_path.remove_prefix(saved_outputs_prefix.size());
@@ -62,21 +66,6 @@ std::optional<SavedOutput> saved_output_at(std::string_view tree_path) {
   const auto attempt = attempt::AttemptFolder::fence_of(std::string(tree_path.substr(0, slash)));
   if (!attempt || slash == std::string_view::npos) return std::nullopt;
   return SavedOutput{*attempt, std::string(tree_path.substr(slash + 1))};
-}
-
-Result<artifact::Manifest> with_checkpoint(const artifact::ChunkStore& store,
-                                           const JobDescription& job, const EntriesByPath& saved) {
-  const auto id = artifact::Digest::from_bytes(job.tree);
-  Result<artifact::Manifest> tree = id ? store.tree(*id) : artifact::Manifest();
-  if (!tree.ok()) return tree;
-  std::vector<artifact::TreeEntry>& all = tree.value().entries;
-  std::erase_if(all, [&](const auto& entry) {
-    return artifact::covers(*job.checkpoint, entry.path) || saved.contains(entry.path);
-  });
-  const auto own = std::ssize(all);
-  for (const auto& [path, entry] : saved) all.push_back(entry);
-  std::ranges::inplace_merge(all, all.begin() + own, {}, &artifact::TreeEntry::path);
-  return tree;
 }
 
 EntriesByPath saved_part_of(const artifact::Manifest& checkpoint, const CheckpointWish& wish) {
@@ -93,7 +82,8 @@ EntriesByPath saved_part_of(const artifact::Manifest& checkpoint, const Checkpoi
   EntriesByPath part;
   for (const artifact::TreeEntry& entry : checkpoint.entries)
     if (artifact::covers(wish, entry.path) || artifact::covers(target, entry.path) ||
-        saved_output_at(entry.path) || entry.path == former_path_link)
+        saved_output_at(entry.path) || entry.path == former_path_link ||
+        entry.path == attempt::last_save_link)
       place_entry(part, entry);
   return part;
 }
@@ -161,7 +151,8 @@ artifact::Manifest with_changes(const artifact::Manifest& tree, const artifact::
     if (is_removal(entry) && entries.erase(entry.link_target) > 0)
       erase_below(entries, entry.link_target);
   for (const artifact::TreeEntry& entry : changes.entries)
-    if (!describes_change(entry)) place_entry(entries, entry);
+    if (!describes_change(entry) && !is_among_saved_outputs(entry.path))
+      place_entry(entries, entry);
   place_link(entries, applied_changes_link, id.hex());
   return manifest_of(std::move(entries));
 }

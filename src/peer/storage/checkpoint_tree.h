@@ -10,9 +10,8 @@
 #include "gpl/core/attempt.h"
 #include "gpl/core/job.h"
 
-/// A checkpoint is the job's own tree, with the current content of the checkpoint directory. It
-/// also has the files that `--out` names, because an attempt that resumes does not write them
-/// again.
+/// A checkpoint has the content of the checkpoint directory, or the changes that match a pattern.
+/// It also has the job's output files, because an attempt that resumes does not write them again.
 namespace gpl::peer {
 
 using EntriesByPath = std::map<std::string, artifact::TreeEntry>;
@@ -31,16 +30,22 @@ struct SavedOutput {
 };
 /// Where a checkpoint has an output file: .gpl/outputs/EPOCH.NUMBER.TASK/PATH.
 std::string tree_path_of(const SavedOutput& output);
+/// Also true for their directories.
+bool is_among_saved_outputs(const std::string& tree_path);
 std::optional<SavedOutput> saved_output_at(std::string_view tree_path);
+
+/// Whether a checkpoint also has the small output files that `--out` does not name. A pattern
+/// selects its files itself.
+inline bool saves_unnamed_outputs(const JobDescription& job) {
+  return job.checkpoint && !*job.checkpoint->is_pattern && *job.spec.downloads_changes &&
+         job.spec.outputs.empty();
+}
 
 /// A session's checkpoint names the files that it has no room for. Each is a link at this prefix
 /// and its path, whose target is its size in bytes.
 inline constexpr std::string_view omitted_files_prefix = ".gpl/outputs/omitted/";
 
-/// Returns the job's own tree with `saved`, which replaces its checkpoint directory.
-Result<artifact::Manifest> with_checkpoint(const artifact::ChunkStore& store,
-                                           const JobDescription& job, const EntriesByPath& saved);
-/// The part of a checkpoint that does not come from its job's own tree.
+/// The part of a checkpoint that the job has saved. A stored one may also have the job's own files.
 EntriesByPath saved_part_of(const artifact::Manifest& checkpoint, const CheckpointWish& wish);
 
 /// The checkpoint of a pattern has only the job's changes. A deleted path is the target of a link

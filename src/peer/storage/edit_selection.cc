@@ -9,7 +9,6 @@
 namespace gpl::peer {
 
 std::set<std::string> select_edits(const std::vector<artifact::Entry>& files) {
-  constexpr std::uint64_t max_edit_bytes = std::uint64_t{16} << 20U;
   constexpr std::uint64_t max_total_edit_bytes = std::uint64_t{64} << 20U;
   constexpr std::uint64_t min_cost_bytes = 4096;  // limits the number of files
   struct Edit {

@@ -8,7 +8,9 @@
 
 namespace gpl::peer {
 
-/// Returns the paths of those output files of a session that get a second copy: at most 16 MiB
+inline constexpr std::uint64_t max_edit_bytes = std::uint64_t{16} << 20U;
+
+/// Returns the paths of those unnamed output files that get a second copy: at most 16 MiB
 /// each, and 64 MiB together. The top-level directories share that equally, and each one's smallest
 /// files come first, so that neither a model nor an unpacked data set displaces source files. Built
 /// environments are left out.

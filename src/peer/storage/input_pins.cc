@@ -61,6 +61,14 @@ void InputPins::pin(JobId job, const Fence& attempt, const ContentId& tree,
   pins_.pin(input_pin(job, attempt, tree), std::move(done));
 }
 
+void InputPins::unpin(const Fence& staged) {
+  std::erase_if(of_attempts_, [&](const auto& entry) {
+    const auto& [job, attempt, tree] = entry;
+    if (attempt == staged) pins_.unpin(input_pin(job, attempt, tree));
+    return attempt == staged;
+  });
+}
+
 std::set<ContentId> InputPins::pinned_for(JobId job) const {
   const auto found = trees_.find(job);
   std::set<ContentId> trees = found != trees_.end() ? found->second : std::set<ContentId>();

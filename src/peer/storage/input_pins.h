@@ -29,6 +29,8 @@ class InputPins {
   /// Pins it only until that attempt's outcome is recorded.
   void pin(JobId job, const Fence& attempt, const ContentId& tree,
            std::function<void(Status)> done);
+  /// Unpins the trees of an attempt early.
+  void unpin(const Fence& attempt);
   std::set<ContentId> pinned_for(JobId job) const;
   /// Each tick does this too.
   void unpin_ended();

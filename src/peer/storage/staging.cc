@@ -358,19 +358,23 @@ void Staging::settle(const Fence& fence) {
 
 void Staging::prepare(const Fence& fence, ContentId tree, Prepared done, Overlay overlay,
                       std::string whole, Usage usage, std::string directory,
-                      std::optional<ContentId> base) {
+                      std::optional<ContentId> base, RestoredFiles restored) {
   Attempt& asked = attempt(fence);
   asked.interrupted = std::make_shared<std::atomic<bool>>(false);
   asked.strand.ask(
       [path = AttemptFolder::staged_path_of(attempts_folder_, fence), tree = std::move(tree),
        interrupted = asked.interrupted, overlay, whole = std::move(whole), usage = std::move(usage),
        directory = std::move(directory), &store = store_, &unpacked = unpacked_,
-       listings = listings_, layered = layered_, base = std::move(base)] {
+       listings = listings_, layered = layered_, base = std::move(base),
+       restored = std::move(restored)] {
         const StageWork work{store,     unpacked,  *layered,
                              *listings, path,      tree,
                              usage,     directory, [&] { return interrupted->load(); }};
         const Overlay chosen = choose_overlay(*listings, tree, overlay, whole, base.value_or(""));
-        return work.run(chosen == Overlay::gladly, base);
+        const Result<Files> files = work.run(chosen == Overlay::gladly, base);
+        const Status ordered =
+            files.ok() ? restore_time_order(path, directory, restored) : success();
+        return ordered.ok() ? files : ordered.error();
       },
       [this, fence, interrupted = asked.interrupted,
        done = std::move(done)](const Result<Files>& staged) {

@@ -20,6 +20,7 @@
 #include "gpl/wire/client_message.h"
 #include "peer/base/disk_space.h"
 #include "peer/base/pool.h"
+#include "peer/storage/time_order.h"
 
 namespace gpl::peer {
 
@@ -75,7 +76,7 @@ class Staging {
   /// `base`: if set, the keeper accepts an upper layer. Unless it is "", it is the lower one.
   void prepare(const Fence& fence, ContentId tree, Prepared done, Overlay overlay = Overlay::never,
                std::string whole = {}, Usage usage = {}, std::string directory = {},
-               std::optional<ContentId> base = {});
+               std::optional<ContentId> base = {}, RestoredFiles restored = {});
   /// Unpacks the pinned tree if `prepare` would use it as a lower layer and `disk` has room to
   /// spare. Errors are left for that call to find. Dropping the ticket interrupts the work.
   void unpack_ahead(const Ticket& ticket, DiskSpace disk, ContentId tree, Overlay overlay,

@@ -37,7 +37,7 @@ std::vector<FileEvent> take_file_events(int events) {
                         : is(IN_CREATE)    ? Kind::created
                         : is(IN_MOVED_TO)  ? Kind::renamed
                                            : Kind::gone;
-      taken.push_back({kind, event.wd, &bytes[at + sizeof event], is(IN_ISDIR)});
+      taken.push_back({kind, event.wd, &bytes[at + sizeof event], is(IN_ISDIR), event.cookie});
     }
   }
   return taken;

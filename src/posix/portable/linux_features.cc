@@ -57,6 +57,9 @@ std::unique_ptr<JobCgroup> JobCgroup::create(const std::string&, const ResourceL
 JobCgroup::~JobCgroup() = default;
 std::optional<LimitExceeded> JobCgroup::exceeded() const { return std::nullopt; }
 
+std::vector<pid_t> descendants_holding(int, const std::string&, pid_t) { return {}; }
+Fd watch_exit(pid_t) { return {}; }
+std::optional<bool> has_died_of_signal(int) { return std::nullopt; }
 std::optional<bool> is_open_for_writing(int, const std::string&) { return std::nullopt; }
 std::vector<pid_t> own_children() { return {}; }
 

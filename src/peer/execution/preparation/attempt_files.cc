@@ -24,9 +24,10 @@ void AttemptFiles::bring(const Fence& attempt, Bringing& bringing) {
   const JobRecord* job = state != nullptr ? state->find_job(bringing.job) : nullptr;
   // This peer may just have begun; and what is of no job any more is ended soon.
   if (job == nullptr) return retries_.add(attempt);
-  bringing.tree = base_tree_of(*job, attempt.task);
+  bringing.tree = job->description->tree;
   bringing.remark.clear();
   bringing.own.reset();
+  bringing.restored.clear();
   if (const auto& wish = job->description->checkpoint) bringing.checkpoint = wish->folder;
   bringing.directory = layout_of(job->description->spec).directory;
   std::vector<ContentId> trees = trees_of(*job->description);
@@ -58,13 +59,14 @@ void AttemptFiles::add_inputs(const Fence& attempt, Bringing& bringing, bool is_
   const ClusterState* state = deps_.replicated.state();
   const JobRecord* job = state != nullptr ? state->find_job(bringing.job) : nullptr;
   if (job == nullptr || job->has_ended()) return retries_.add(attempt);
-  if (!needs_composed_tree(*job, attempt.task)) return add_own_files(attempt, bringing, is_short);
+  if (!has_inputs_for(job->description->spec, InputTarget::directory))
+    return add_own_files(attempt, bringing, is_short);
   const auto resolved = [this, attempt, is_short](Bringing& here,
                                                   const Result<JobInputs::Resolved>& tree) {
     if (take_tree(attempt, here, tree)) add_own_files(attempt, here, is_short);
   };
-  deps_.inputs.resolve(*job, InputTarget::directory, bringing.tree, bringing.failed_once,
-                       then(bringing_, attempt, resolved));
+  deps_.inputs.resolve(*job, directory_target(*job, attempt.task), bringing.tree,
+                       bringing.failed_once, then(bringing_, attempt, resolved));
 }
 
 void AttemptFiles::add_own_files(const Fence& attempt, Bringing& bringing, bool is_short) {
@@ -72,7 +74,7 @@ void AttemptFiles::add_own_files(const Fence& attempt, Bringing& bringing, bool 
                              ? deps_.replicated.state()->find_job(bringing.job)
                              : nullptr;
   if (job == nullptr || job->has_ended()) return retries_.add(attempt);
-  if (!has_attempt_trees(*job->description)) return stage(attempt, bringing, is_short);
+  if (!has_attempt_tree(*job, attempt.task)) return stage(attempt, bringing, is_short);
   bringing.shared = bringing.tree;
   const auto resolved = [this, attempt](Bringing& here, const Result<JobInputs::Resolved>& tree) {
     if (take_tree(attempt, here, tree)) stage(attempt, here, false);
@@ -90,6 +92,7 @@ bool AttemptFiles::take_tree(const Fence& attempt, Bringing& bringing,
   }
   bringing.tree = tree.value().tree;
   bringing.remark += tree.value().remark;
+  bringing.restored = tree.value().restored;
   return true;
 }
 
@@ -109,7 +112,7 @@ void AttemptFiles::stage(const Fence& attempt, const Bringing& bringing, bool is
   const bool may_update = !is_short || (bringing.is_array && bringing.job != staged_job_);
   deps_.staging.prepare(attempt, bringing.tree, then(bringing_, attempt, staged), overlay,
                         bringing.checkpoint, may_update ? deps_.data.usage() : std::nullopt,
-                        bringing.directory, std::move(base));
+                        bringing.directory, std::move(base), bringing.restored);
 }
 
 void AttemptFiles::report(const Fence& attempt, const Staging::Files& files) {

@@ -62,10 +62,11 @@ class AttemptFiles {
     bool is_array = false;
     std::string checkpoint = {};  ///< its folder
     std::string directory = {};   ///< of its JobLayout
-    // Only with `has_attempt_trees`:
+    // Only with `has_attempt_tree`:
     std::unique_ptr<AttemptTree> own = {};
     ContentId shared = {};  ///< the part of `tree` that other tasks have too
     std::string remark = {};
+    RestoredFiles restored = {};
   };
 
   void bring(const Fence& attempt, Bringing& bringing);

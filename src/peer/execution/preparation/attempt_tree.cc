@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "gpl/artifact/checkpoint_paths.h"
+#include "gpl/artifact/path_patterns.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 #include "peer/execution/preparation/task_trees.h"
@@ -36,12 +38,15 @@ AttemptTree::AttemptTree(const InputFetch::Dependencies& deps, TaskFiles& task_f
       attempt_(attempt),
       done_(std::move(done)),
       composition_(std::make_shared<Composition>(
-          Composition{job.description, std::move(base), std::move(listings)})) {
+          Composition{job.description, std::move(base), std::move(listings), attempt.task})) {
   const auto& wish = job.description->checkpoint;
   const command::Checkpoint* saved = job.checkpoint_of(attempt.task);
   composition_->of_first_node = first_node_changes(job, attempt.task);
   if (saved != nullptr && (!*wish->is_pattern || saved->attempt.task == attempt.task))
     composition_->checkpoint = saved->tree;
+  composition_->is_inherited = saved != nullptr && *saved->is_inherited;
+  if (const command::Checkpoint* latest = job.latest_save_of(attempt.task); latest != saved)
+    composition_->own_outputs = latest->tree;
   std::deque<JobInput> inputs;
   for (const JobInput& input : *job.description->spec.inputs)
     if (*input.is_by_task)
@@ -95,6 +100,25 @@ Result<std::vector<ContentId>> AttemptTree::Composition::store_in_pages(const Pa
   return std::vector<ContentId>{own, ContentId(id.value().bytes())};
 }
 
+/// Puts the newest version of each of the task's output files where the job wrote it.
+void AttemptTree::Composition::place_outputs(const EntriesByPath& saved,
+                                             EntriesByPath& tree) const {
+  std::multimap<Fence, artifact::TreeEntry> outputs;
+  for (const auto& [path, entry] : saved)
+    if (const std::optional<SavedOutput> output = saved_output_at(path);
+        output && output->attempt.task == task && entry.type != artifact::EntryType::directory)
+      outputs.emplace(output->attempt, entry)->second.path = output->path;
+  const artifact::PathPatterns declared(job->spec.outputs);
+  for (const auto& [attempt, file] : outputs) {
+    const auto given = tree.find(file.path);
+    const bool was_edited =
+        is_inherited && given != tree.end() && given->second.mtime_ns > file.mtime_ns;
+    if (!artifact::covers(*job->checkpoint, file.path) &&
+        (declared.matches(file.path) || (saves_unnamed_outputs(*job) && !was_edited)))
+      place_entry(tree, file);
+  }
+}
+
 Result<std::vector<ContentId>> AttemptTree::Composition::store(const artifact::ChunkStore& chunks) {
   const auto is_local = [](const SelectedInput& input) {
     return input.name != "." && std::ranges::all_of(input.entries, artifact::fits_into_page);
@@ -105,20 +129,38 @@ Result<std::vector<ContentId>> AttemptTree::Composition::store(const artifact::C
   const bool is_pattern = job->checkpoint && *job->checkpoint->is_pattern;
   const Result<artifact::Manifest> shared = load_or_empty(chunks, base);
   const Result<artifact::Manifest> saved =
-      shared.ok() ? load_or_empty(chunks, is_pattern ? checkpoint : "") : shared.error();
+      shared.ok() ? load_or_empty(chunks, checkpoint) : shared.error();
   if (!saved.ok()) return saved.error();
   artifact::Manifest tree =
       compose_tree(shared.value(), fetched.inputs,
                    is_pattern || checkpoint.empty() ? nullptr : job->checkpoint.get());
+  EntriesByPath entries = is_pattern || checkpoint.empty()
+                              ? entries_by_path(saved.value())
+                              : saved_part_of(saved.value(), *job->checkpoint);
+  // Its holder may be unreachable.
+  EntriesByPath outputs = entries_by_path(load_or_empty(chunks, own_outputs).value_or({}));
+  outputs.insert(entries.begin(), entries.end());
+  for (const artifact::TreeEntry& entry : unsaved) place_entry(outputs, entry);
+  if (!outputs.empty()) {
+    EntriesByPath all = entries_by_path(tree);
+    if (!is_pattern && !checkpoint.empty()) {
+      all.erase(job->checkpoint->folder);
+      erase_below(all, job->checkpoint->folder);
+      for (const auto& [path, entry] : std::exchange(entries, {}))
+        if (!is_among_saved_outputs(path)) place_entry(all, entry);
+    }
+    place_outputs(outputs, all);
+    tree = manifest_of(std::move(all));
+  }
   if (!of_first_node.empty()) {
     const Result<artifact::Manifest> changes = load_or_empty(chunks, of_first_node);
     if (!changes.ok()) return changes.error();
     EntriesByPath first = entries_by_path(changes.value());
+    outputs.insert(first.begin(), first.end());
     rebase_changes(first, tree);
     tree = with_changes(tree, manifest_of(std::move(first)), {});
   }
   forget_applied_changes(tree);
-  EntriesByPath entries = entries_by_path(saved.value());
   for (const artifact::TreeEntry& entry : unsaved) place_entry(entries, entry);
   if (const std::vector<std::string> lost = rebase_changes(entries, tree);
       !lost.empty() && of_first_node.empty())
@@ -133,6 +175,12 @@ Result<std::vector<ContentId>> AttemptTree::Composition::store(const artifact::C
     if (!id.ok()) return id.error();
     trees.emplace_back(id.value().bytes());
     tree = with_changes(tree, changes, id.value());
+  }
+  for (const auto& [path, entry] : outputs) {
+    const std::optional<SavedOutput> output = saved_output_at(path);
+    if (const artifact::TreeEntry* file = tree.find(output ? output->path : path);
+        file != nullptr && file->type == artifact::EntryType::file)
+      restored[file->path] = file->mtime_ns;
   }
   const Result<artifact::Digest> id = fetched.intake->put_tree(tree);
   if (!id.ok()) return id.error();
@@ -171,7 +219,8 @@ void AttemptTree::pin(std::vector<ContentId> trees) {
 
 void AttemptTree::finish(const Result<ContentId>& tree) {
   const InputResolution::Done done = std::move(done_);
-  tree.ok() ? done(InputResolution::Resolved{tree.value(), composition_->fetched.remark})
+  tree.ok() ? done(InputResolution::Resolved{tree.value(), composition_->fetched.remark,
+                                             std::move(composition_->restored)})
             : done(tree.error());
 }
 

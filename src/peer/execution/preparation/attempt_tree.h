@@ -5,12 +5,13 @@
 
 #include "peer/execution/input_resolution.h"
 #include "peer/execution/preparation/task_files.h"
+#include "peer/storage/checkpoint_tree.h"
 #include "peer/storage/paged_tree.h"
 
 namespace gpl::peer {
 
 /// Adds what only one attempt gets to the tree that the job's tasks share: its file of --each-file,
-/// the inputs from its counterparts, and the checkpoint of a pattern. The result is whole and
+/// the inputs from its counterparts, and its checkpoint. The result is whole and
 /// pinned. The object lives on the loop's thread, and destroying it cancels the work.
 class AttemptTree {
  public:
@@ -29,7 +30,11 @@ class AttemptTree {
     std::shared_ptr<const JobDescription> job;
     ContentId base;
     std::shared_ptr<TreeListings> listings;
+    TaskId task;
     ContentId checkpoint = {};
+    bool is_inherited = false;   ///< from an earlier job, so the user may have edited files since
+    ContentId own_outputs = {};  ///< of a node that resumes from node 0's checkpoint
+    RestoredFiles restored = {};
     ContentId of_first_node = {};
     InputFetch::Fetched fetched = {};
     std::vector<artifact::TreeEntry> unsaved = {};
@@ -37,6 +42,7 @@ class AttemptTree {
 
     /// Returns the trees to pin. The last one is to be staged.
     Result<std::vector<ContentId>> store(const artifact::ChunkStore& chunks);
+    void place_outputs(const EntriesByPath& saved, EntriesByPath& tree) const;
     Result<std::vector<ContentId>> store_in_pages(const PagedTree& shared);
   };
 

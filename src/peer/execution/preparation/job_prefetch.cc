@@ -49,10 +49,7 @@ JobPrefetch::JobPrefetch(const Dependencies& deps, const JobRecord& job, const P
       std::erase(trees, set.tree);
   }
   // With several tasks, it is not known whose checkpoint will be needed here.
-  if (!is_spread(*job_) && job.tree_of(TaskId{}) != tree_) {
-    trees.push_back(job.tree_of(TaskId{}));
-    tree_ = base_tree_of(job, TaskId{});
-  }
+  if (!is_spread(*job_) && job.tree_of(TaskId{}) != tree_) trees.push_back(job.tree_of(TaskId{}));
   for (const ContentId& tree : trees) deps_.storage.data().keep_prefetched(pin_, tree);
   std::erase_if(trees,
                 [&](const ContentId& tree) { return deps_.storage.trees().is_pinned(tree); });
@@ -67,7 +64,9 @@ void JobPrefetch::add_inputs() {
   const JobRecord* job = deps_.replicated.known_job(id_);
   if (job == nullptr || job->has_ended())
     return done_(Error{Code::busy, "the job has ended or its state is unavailable"});
-  if (!needs_composed_tree(*job, TaskId{})) return unpack_environments();
+  if (!has_inputs_for(job_->spec, InputTarget::directory) ||
+      directory_target(*job, TaskId{}) != InputTarget::directory)
+    return unpack_environments();
   inputs_ =
       deps_.inputs.prefetch(*job, tree_, pin_, [this](const Result<JobInputs::Resolved>& composed) {
         inputs_.reset();

@@ -174,19 +174,20 @@ void Preparation::find_account(Starting& entry) {
 
 /// The keeper sees only the composed tree, so it reuses a private copy only for the same inputs.
 void Preparation::find_inputs(Starting& entry) {
-  const JobDescription& description = entry.order.description;
-  if (has_attempt_trees(description)) {
+  JobDescription& description = entry.order.description;
+  const JobRecord* job = deps_.replicated.known_job(entry.order.job);
+  if (job == nullptr) return retry_later(entry);
+  const TaskId task = entry.order.fence.task;
+  if (description.checkpoint && !resumes(*job, task))
+    description.checkpoint->resume_arguments->clear();
+  if (has_attempt_tree(*job, task)) {
     // No copy has this tree, so the keeper requests the files of each attempt.
     entry.launch.tree =
         artifact::digest_of(attempt::AttemptFolder::name_of(entry.order.fence)).bytes();
     return next_step(entry);
   }
-  const JobRecord* job = deps_.replicated.known_job(entry.order.job);
-  const bool may_need_tree = has_inputs_for(description.spec, InputTarget::directory) ||
-                             (description.checkpoint && *description.checkpoint->resumes);
-  if (!may_need_tree || (job != nullptr && !needs_composed_tree(*job, entry.order.fence.task)))
-    return next_step(entry);
-  if (job == nullptr || job->has_ended()) return retry_later(entry);
+  if (!has_inputs_for(description.spec, InputTarget::directory)) return next_step(entry);
+  if (job->has_ended()) return retry_later(entry);
   const auto resolved = [this, &entry](const Result<JobInputs::Resolved>& tree) {
     if (!tree.ok()) return fail_on_input(entry, "inputs", tree.error());
     entry.launch.tree = tree.value().tree;

@@ -14,26 +14,28 @@ inline bool has_inputs_for(const JobSpec& spec, InputTarget target) {
   });
 }
 
-/// Whether each attempt has a tree of its own, which is composed only when its turn comes.
-inline bool has_attempt_trees(const JobDescription& job) {
-  return !tree_of(job, DataSet::Kind::task_files).empty() ||
-         (job.checkpoint &&
-          (*job.checkpoint->is_pattern || *job.checkpoint->generation == Generation::unsaved)) ||
+/// Whether the task's next attempt starts from saved files.
+inline bool resumes(const JobRecord& job, TaskId task) {
+  const auto& checkpoint = job.description->checkpoint;
+  return checkpoint &&
+         (job.checkpoint_of(task) != nullptr || *checkpoint->generation == Generation::unsaved);
+}
+
+/// Whether that attempt has a tree of its own, which is composed only when its turn comes.
+inline bool has_attempt_tree(const JobRecord& record, TaskId task) {
+  const JobDescription& job = *record.description;
+  return !tree_of(job, DataSet::Kind::task_files).empty() || resumes(record, task) ||
+         (job.checkpoint && *job.checkpoint->is_pattern) ||
          std::ranges::any_of(*job.spec.inputs,
                              [](const JobInput& input) { return *input.is_by_task; });
 }
 
-/// The tree to which inputs are added. The checkpoint of a pattern comes on top of those.
-inline ContentId base_tree_of(const JobRecord& job, TaskId task) {
+/// The inputs of the task's directory. A checkpoint replaces those in its own directory.
+inline InputTarget directory_target(const JobRecord& job, TaskId task) {
   const auto& checkpoint = job.description->checkpoint;
-  return checkpoint && *checkpoint->is_pattern ? job.description->tree : job.tree_of(task);
-}
-
-/// Whether the task's tree must be composed with inputs, or with the checkpoint of another job.
-inline bool needs_composed_tree(const JobRecord& job, TaskId task) {
-  const command::Checkpoint* saved = job.checkpoint_of(task);
-  return has_inputs_for(job.description->spec, InputTarget::directory) ||
-         (saved != nullptr && *saved->is_inherited && !*job.description->checkpoint->is_pattern);
+  return checkpoint && !*checkpoint->is_pattern && job.checkpoint_of(task) != nullptr
+             ? InputTarget::beside_checkpoint
+             : InputTarget::directory;
 }
 
 /// With a pattern, every node of a gang gets the changes of node 0 beneath its own. Returns their
