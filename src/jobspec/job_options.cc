@@ -299,9 +299,17 @@ constexpr JobOption declared_options[] = {
        return parsed.ok() ? validate_gpu_idle_limit(**to.job.gpu_idle_limit) : parsed;
      },
      {JobTrait::gpu_idle_limit}},
+    {{"stall-limit", Kind::value, "DUR", "Job:",
+      "terminate an attempt in which no node has printed or written a file for DUR (exit code "
+      "124), so that --retries restarts it. Logs the Python stacks first, if py-spy is installed"},
+     Type::duration,
+     except_serve,
+     [](Text text, JobRequest& to) {
+       return store(parse_duration(text), *stop_options(to).stall_limit);
+     }},
     {{"grace", Kind::value, "DUR", "Job:",
-      "time between SIGTERM and SIGKILL when the job reaches its time limit, is preempted or loses "
-      "its pool worker (default: 10s, at most 1h)"},
+      "time between SIGTERM and SIGKILL when the job is stopped or cancelled, at most 1h (default: "
+      "30s, and up to 5m while the job writes to its checkpoint)"},
      Type::duration,
      everywhere,
      [](Text text, JobRequest& to) { return store(parse_duration(text), stop_options(to).grace); }},

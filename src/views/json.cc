@@ -116,6 +116,7 @@ void add_description(const JobDescription& job, Json& json) {
   json["secrets"] = spec.secrets;
   json["time_limit_ms"] = or_null(spec.time_limit);
   const StopOptions stop = *spec.stop ? **spec.stop : StopOptions();
+  json["stall_limit_ms"] = or_null(*stop.stall_limit);
   json["grace_ms"] = or_null(stop.grace);
   json["signal"] = stop.signal == 0 ? Json() : Json(stop.signal);
   json["signal_lead_ms"] = stop.signal == 0 ? Json() : Json(stop.lead.count_ms);
@@ -314,8 +315,7 @@ Json outcome_json(const Outcome& outcome) {
   if (const auto* lost = std::get_if<Lost>(&outcome)) json["message"] = lost->why;
   if (const auto* ended = std::get_if<TimedOut>(&outcome);
       ended != nullptr && !ended->is_time_limit()) {
-    json["reason"] =
-        ended->eviction.is_default() ? "GPU idle limit" : enumerator_name(*ended->eviction);
+    json["reason"] = timeout_reason(*ended);
     json["message"] = format_timeout(*ended);
   }
   if (const auto* killed = std::get_if<Signalled>(&outcome);

@@ -12,6 +12,7 @@
 #include "attempt/gpu_warnings.h"
 #include "attempt/isolation/errands.h"
 #include "attempt/keeper/required_outputs.h"
+#include "attempt/keeper/stack_dump.h"
 #include "gpl/attempt/actor_socket.h"
 #include "gpl/attempt/docker_lifeline.h"
 #include "gpl/attempt/job_port.h"
@@ -32,6 +33,8 @@ constexpr Duration exec_grace = milliseconds(300);
 /// An attempt that ends this soon after its first byte needs no output files.
 constexpr Duration hold_output_for = milliseconds(10);
 constexpr Duration closing_again = milliseconds(50);
+constexpr Duration stack_dump_timeout = seconds(10);
+constexpr std::uint64_t stack_dump_exec = UINT64_MAX;  ///< its number among the commands
 
 bool stops_on_read(const JobSpec& spec) { return !*spec.is_session && !spec.terminal; }
 
@@ -133,6 +136,31 @@ void KeptAttempt::give_up(std::string why) {
   if (!std::exchange(is_given_up_, true)) end_as(Lost{std::move(why)}, grace_period());
 }
 
+void KeptAttempt::stop_stalled() {
+  const StopOptions* stop = order().description.spec.stop->get();
+  if (stop == nullptr || !*stop->stall_limit || stalled_until_) return;
+  if (!running() || pid() == 0 || ending() || ended()) return;
+  tell_user("stopping the job, which has not printed or written anything for " +
+            format_duration(**stop->stall_limit) + " (--stall-limit)");
+  stalled_until_ = site().loop.now() + stack_dump_timeout;
+  auto dump = std::make_unique<AttemptExec>(site(), order().fence, stack_dump_exec);
+  dump->start(stack_dump_launch(common_launch(), pid()), std::nullopt);
+  execs_.emplace(stack_dump_exec, std::move(dump));
+}
+
+void KeptAttempt::take_stacks(const wire::KeeperToPeer& news) {
+  if (const auto* grew = std::get_if<wire::from_keeper::ExecGrew>(&news))
+    output_.add_message(grew->data, site().loop.now());
+  // The end of one node would stop the others before they have logged their stacks.
+  if (const auto* over = std::get_if<wire::from_keeper::ExecEnded>(&news);
+      over != nullptr && !(is_gang(order().description) && over->outcome == Outcome{Exited{0}}))
+    stalled_until_ = site().loop.now();
+}
+
+std::optional<Moment> KeptAttempt::checkpoint_written_at() const {
+  return save_watch_ ? save_watch_->written_at() : std::nullopt;
+}
+
 bool KeptAttempt::put_input(const wire::to_keeper::Input& input) {
   const bool taken = input_.put(input.offset, input.data, input.end);
   if (!input_.open()) input_watch_.reset();
@@ -174,6 +202,7 @@ std::optional<Moment> KeptAttempt::wake_at(Moment now) const {
     add(now +
         milliseconds(std::clamp<std::int64_t>((now - input_moved_at_).count_ms / 8, 1, 1000)));
   if (running() && placeholders_ && placeholders_->is_exposed()) add(now + seconds(1));
+  if (running() && !ending() && !ended()) add(stalled_until_);
   if (closing()) add(now + closing_again);
   if (!over()) add(output_.wake_at());
   if (!over() && output_.held_since()) add(*output_.held_since() + hold_output_for);
@@ -295,6 +324,11 @@ void KeptAttempt::carry(Moment now) {
   carry_output(now);
   carry_input(now);
   carry_execs();
+  if (stalled_until_ && *stalled_until_ <= now && !ending() && !ended()) {
+    end_as(TimedOut{.stall_limit = **(*order().description.spec.stop)->stall_limit},
+           grace_period());
+    carry_execs();
+  }
 }
 
 void KeptAttempt::supervise_replica(const ServiceOptions& service) {
@@ -410,7 +444,8 @@ void KeptAttempt::carry_execs() {
   }
   for (auto exec = execs_.begin(); exec != execs_.end();) {
     exec->second->step();
-    for (wire::KeeperToPeer& each : exec->second->take_news()) news_.push_back(std::move(each));
+    for (wire::KeeperToPeer& each : exec->second->take_news())
+      exec->first == stack_dump_exec ? take_stacks(each) : news_.push_back(std::move(each));
     exec = exec->second->over() ? execs_.erase(exec) : std::next(exec);
   }
 }

@@ -39,6 +39,8 @@ class KeptAttempt : public AttemptRun {
   std::shared_ptr<Placeholders> use_placeholders(std::shared_ptr<Placeholders> left);
   /// Ends it as lost, but with its whole grace period, so that its last save can be used.
   void give_up(std::string why);
+  /// Logs its Python stacks, and then ends it as timed out by its stall limit. It may be repeated.
+  void stop_stalled();
   bool put_input(const wire::to_keeper::Input& input);
   /// Whether somebody is attached, and what all of these have of its output.
   void follow(bool on, std::uint64_t out_bytes, std::uint64_t err_bytes);
@@ -75,10 +77,12 @@ class KeptAttempt : public AttemptRun {
   void carry(Moment now) override;
   bool take_rest(Moment now) override;
   std::string sole_error_output() override;
+  std::optional<Moment> checkpoint_written_at() const override;
 
   void carry_output(Moment now);
   void carry_input(Moment now);
   void carry_execs();
+  void take_stacks(const wire::KeeperToPeer& news);
   void report_reads(const std::vector<const Placeholders::Row*>& rows);
   void explain_failure();
   void supervise_replica(const ServiceOptions& service);
@@ -106,6 +110,7 @@ class KeptAttempt : public AttemptRun {
   std::optional<Moment> give_up_at_;  ///< what of its output could not be kept by then
   std::map<std::uint64_t, std::unique_ptr<AttemptExec>> execs_;
   std::optional<Duration> execs_end_in_;
+  std::optional<Moment> stalled_until_;  ///< when the wait for its stacks ends
   std::optional<ReadinessProbe> probe_;
   std::unique_ptr<SaveWatch> save_watch_;
   std::shared_ptr<Placeholders> placeholders_;

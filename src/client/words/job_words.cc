@@ -172,6 +172,7 @@ void add_description(const wire::JobSummary& summary, Lines& lines) {
   lines.add("out", printable(joined(outputs, ", ")));
   if (job.spec.time_limit) lines.add("time limit", format_duration(*job.spec.time_limit));
   if (const StopOptions* stop = job.spec.stop->get()) {
+    if (*stop->stall_limit) lines.add("stall limit", format_duration(**stop->stall_limit));
     if (stop->grace) lines.add("grace", format_duration(*stop->grace));
     if (stop->signal != 0)
       lines.add("signal", signal_words(stop->signal) + ", " + format_duration(stop->lead) +
