@@ -70,7 +70,7 @@ If an array or a grid replaces files that were downloaded from another one, *gpl
 command that downloads them again. A file that the cluster no longer has is kept as
 _NAME.gpl-JOB_, with the earlier job's number.
 
-A resumed attempt finds only its *--checkpoint* directory, so a log outside it starts again.
+A resumed attempt starts a log again unless its checkpoint has it; see CHECKPOINTS in *gpl-run*(1).
 *gpl get* warns if an earlier attempt's version of such a file is known. It recognizes
 logs by their names: _.csv_, _.tsv_, _.jsonl_, _.ndjson_ and _.log_ files, and _.txt_ files
 with "log" in the name.

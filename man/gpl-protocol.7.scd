@@ -1953,7 +1953,7 @@ keeps+, older was+, older?+)
 	_redone by_ have repeated.
 
 *checkpoint wish* (folder, every, rerun of+, resumes+, is given+,
-is pattern+, generation+)
+is pattern+, generation+, resume arguments...+)
 	With _resumes_, the job inherits the newest checkpoints along the chain of _rerun of_.
 	_Is given_ means that an input from another job fills the directory.
 	With _is pattern_, _folder_ is a glob or a dot, and a checkpoint has only the changes.

@@ -100,11 +100,17 @@ warning. A default of the project does not.
 	A worker that isolates jobs checks only that the paths exist,
 	and not below private directories or symbolic links.
 
+*--stall-limit* _DUR_
+	Stop an attempt in which no node has printed or written a file for _DUR_, at least 1s, as
+	after a stuck collective. The exit code is 124, and *--retries* applies. No *--signal* is
+	sent. If *py-spy* is on the job's or the worker's PATH and may trace the job, the stacks of
+	its Python processes are first written to its standard error. Default: no limit.
+
 *--grace* _DUR_
-	The time between SIGTERM and SIGKILL at the time limit, in a preemption and in a
-	hand-back, at most 1h. It also applies when *gpl* stops a replica or the other nodes of
-	a failed job. *gpl cancel* and an expiring lease allow at most 10 seconds. A worker can
-	shorten it with *max_grace*; see *gpl.toml*(5). Default: 10s.
+	The time between SIGTERM and SIGKILL when the job is stopped or cancelled, at most 1h.
+	Default: 30s, extended up to 5 minutes while the job writes to its checkpoint. A given
+	_DUR_ is exact. A second *gpl cancel* kills at once, and an expiring lease allows at most
+	10 seconds. A worker can shorten it with *max_grace*; see *gpl.toml*(5).
 
 *--signal* _SIG_[@_DUR_]
 	Send _SIG_ to the job _DUR_ before the time limit. A preemption or a
@@ -375,6 +381,11 @@ start with ../ or be absolute paths inside the project.
 *--checkpoint-every* _DUR_
 	Save the checkpoint at this interval while the job runs. Default: 5m.
 
+*--resume-args* _ARGS_
+	Append _ARGS_ to the command whenever a checkpoint is restored: after a retry, a preemption,
+	a lost machine or *gpl rerun --resume*. _ARGS_ is split at spaces outside quotes, and may
+	contain the command's placeholders. A checkpoint that so far has only a log counts too.
+
 *--same-path*
 	Mount the job's copy at the project's path even on a machine that has the project itself.
 	See ABSOLUTE PATHS.
@@ -431,7 +442,8 @@ start with ../ or be absolute paths inside the project.
 
 *--memory* _SIZE_
 	Require this much main memory. In a cluster it is reserved for the job. A job that
-	exceeds it there gets a warning, or is killed if its worker enforces limits.
+	exceeds it there gets a warning, or is killed if its worker enforces limits. It is also
+	the first that the kernel kills when the machine runs out of memory.
 	*gpl-quota*(1) can set a default.
 
 *--framework* _SPEC_
@@ -1244,72 +1256,37 @@ run, so a file that needs one may appear modified.
 # CHECKPOINTS
 
 With *--checkpoint* _DIR_, the directory is copied to a second machine at each
-*--checkpoint-every* interval and when an attempt ends, unless the attempt is lost. An
-attempt that is lost in an orderly shutdown is saved too; see *gpl-worker*(1). Only
-changes are transferred. The previous copy is kept until the new one is complete on both
-machines. An empty _DIR_ never replaces a checkpoint.
+*--checkpoint-every* interval and when an attempt ends, unless it is lost. A copy waits for a
+pause in the job's writing. It is skipped, with a warning, if it would take disk space that the
+job needs. An empty _DIR_ never replaces a checkpoint. *gpl status* _JOB_ shows the last copy,
+and *gpl get* downloads it.
 
-With a dot, the checkpoint has everything that the job has created, changed or deleted in its
-copy of the project, except for _.git_. With a glob that contains \* or ?, it has the changes
-that match. They are restored on top of the job's files, so *gpl rerun --resume* still takes
-your edited code. If the job has changed the content of a file too, its version wins, with a warning.
+With a dot or a glob, the checkpoint has the matching files that the job has created, changed or
+deleted, except for _.git_. They are restored on top of your current files.
 
-Until the job succeeds, the _previous generation_ is kept too: the checkpoint before the last
-change to anything but logs. For 10 minutes, much smaller files of up to 1 MiB do not count either.
-An attempt that fails within 10 minutes, and before a periodic
-save, does not displace it. It gets no new copy if a machine is lost. See *--generation* in
-*gpl-rerun*(1).
+Later attempts and *gpl rerun --resume* find the checkpoint on any machine, with its files and
+directories in their order of mtime and ctime. The files that *--out* names are in place too.
+Without *--out*, a job with a directory gets its other output files of up to 16 MiB, 64 MiB in
+total. A log can then repeat the rows after the last save. For the job's path, see ABSOLUTE
+PATHS.
 
-The next attempt (*--retries*, *--on-loss*) finds the checkpoint in _DIR_ on any
-machine, and so does *gpl rerun --resume*. *gpl get* downloads it. *gpl status* _JOB_ shows
-when and where it was saved, or why saving failed. A failed periodic save also causes a warning in
-the job's output. *gpl run*, *gpl attach* and *gpl rerun --resume* warn of a failed last one.
+A _save_ is a run of writes without a pause of 5 seconds, or a quarter of the interval if that is
+less. After any failure, the last save is dropped if one of its files was still open, or if it
+has fewer files or a quarter fewer bytes than the similar save before it. It moves to
+_gpl-interrupted_, with the directories that it created. Earlier saves stay, unless it has
+overwritten them; the last copy then takes their place. A rename completes only the renamed file,
+and a file that has only grown always counts. On macOS, and beyond 1,024 directories or 100,000
+files, *gpl* judges by modification times, which is less exact.
 
-A resumed job has the same absolute path as before on the same machine. On another one, it
-has that path if the worker can mount the copy; see ABSOLUTE PATHS. Otherwise *gpl* warns if
-the checkpoint contains the old path. To avoid this, use *--same-path* from the first run.
+Until the job succeeds, the _previous generation_ is kept too, while the disk has room for three
+more saves. Changes to logs and status files do not displace it, nor does an attempt that fails
+within 10 minutes of resuming. See *--generation* in *gpl-rerun*(1).
 
-*--data* _JOB_:_DIR_ passes it to another job. If _JOB_ failed before it saved, the new job
-gets the checkpoint from which _JOB_ started. If there was none, a job with *--checkpoint*
-_DIR_ starts without one.
+*--data* _JOB_:_DIR_ passes the checkpoint to another job. If _JOB_ failed before it saved, that is
+the checkpoint from which _JOB_ started, if any.
 
-A checkpoint also has the files that *--out* names, as far as they are written. They
-therefore remain results if the attempt is lost. The next attempt has them only below
-_.gpl/outputs_, and a file that it writes replaces the earlier one of that name. Keep a file to
-which the job appends in _DIR_; *gpl* warns if an attempt replaces an earlier attempt's file with
-other contents.
-The earlier versions stay available with *gpl get* _JOB_ *gpl-earlier*.
-
-Each copy represents one point in time. *gpl* waits for files that are open for writing,
-and starts over if a file changes. It also waits until the job has paused its writing for 5
-seconds, or a quarter of the interval if that is less, but at most 40 seconds.
-A _log_ is a file whose saved version is a prefix of it, and is copied at any size without
-waiting. Another file that stays open for 20 seconds is copied as it is, unless it has shrunk.
-Above 256 MiB, it replaces a checkpoint only if it is still open at the next save. No
-periodic copy is made once the job has been signalled to stop.
-
-A save that SIGKILL cuts short does not count, nor does one during which SIGTERM kills the
-command. A wrapper such as *torchrun* turns the kill into a failure. *gpl* recognizes it if the
-last 4 KiB of the output report it, if the kernel killed a process for lack of memory in the last
-20 seconds, or, from Linux 6.15, by the exit status of the process that was writing. On earlier
-kernels, a process that dies with a file that it has been writing for half a second counts as
-killed if the job fails within a minute. The kill is dated by that process's death, and no
-periodic copy is made meanwhile.
-The save's files become output files below _gpl-interrupted_, and the checkpoint consists of the
-previous one and the remaining files. With a dot or a glob, it stays the previous one. Such a save comprises the files that were written under
-their final names after the signal to stop and within 30 seconds of the kill, or within 10
-seconds of an unannounced kill, and
-those that preceded them by at most 5 seconds. A rename completes the renamed file, and the closed
-files beside and below it. Logs always count. So do files named _log_, _\*.log_, _\*.csv_,
-_\*.jsonl_ or _\*tfevents\*_, unless they have shrunk. On macOS, and beyond 1,024 directories or 100,000 files, *gpl* uses modification times,
-which is less exact. A save that fails in any other way is copied as it is.
-
-If no second machine accepts the copy, the first checkpoint and the one at the end of an
-attempt are still saved, on one machine. Others are skipped.
-
-Each array task has its own checkpoint. So does each node of a multi-node job; a node
-without one gets that of node 0, and saves only its *--out* files until it changes the
-directory. With a dot or a glob, each node gets the changes of node 0 and then its own.
+Each array task and each node has its own checkpoint. A node without one gets that of node 0.
+With a dot or a glob, it gets the changes of node 0 and then its own.
 
 # OUTPUT FILES
 
@@ -1557,8 +1534,8 @@ in the job's directory half written. That is any file that they had open for wri
 text that ends with a newline, a process's standard error, its empty standard output, an
 empty lock file, and a hidden file or one in a hidden directory.
 
-At the time limit, every process receives SIGTERM, and SIGKILL after *--grace*. They come 10
-seconds apart when the reader of the job's output closes the pipe, as in *gpl run ... | head*,
+At the time limit, every process receives SIGTERM, and SIGKILL after *--grace*. The same
+happens when the reader of the job's output closes the pipe, as in *gpl run ... | head*,
 and when a plain run receives SIGHUP.
 
 If the *gpl* process of a plain run is killed, even with SIGKILL, the guard sends the job

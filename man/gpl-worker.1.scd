@@ -493,8 +493,8 @@ Under cgroup v2, a job cannot exceed the limit, and does not swap. Its CPU weigh
 for each of its *--cpus*, up to 10,000. Sampling counts
 anonymous, shared and swapped memory. It misses files in _/dev/shm_ that no process has
 mapped. Each *gpl exec* command gets the task's limits separately. Conda
-activation scripts have no limits. A job's oom_score_adj is 500 above the worker's, within
-500 to 1000.
+activation scripts have no limits. A job's oom_score_adj is 100 above the worker's, within
+100 to 1000. It is 1000 while the job exceeds its *--memory*, so the kernel kills that job first.
 
 A job inherits the resource limits of its worker, or of your shell in a plain run, with
 two changes:

@@ -93,13 +93,12 @@ bool AttemptStop::extend_grace(std::optional<Moment> written_at) {
 void AttemptStop::note_requeue(Moment now, bool is_ending) {
   // The script can log that scontrol has returned, or exit by itself.
   constexpr Duration terminate_after = milliseconds(200);
-  requeued_at_ = now;
   if (!is_ending) at(Deadline::terminate) = now + terminate_after;
 }
 
 void AttemptStop::note_exit(Moment now, int code) {
   // A shell reports the death of its child with such a code too.
-  if (code == 128 + SIGKILL)
+  if (code == 128 + SIGKILL || (code > 128 && code <= 128 + SIGSYS && !stopping_since_))
     interruption_ = {Interruption::Kind::killed, now, stopping_since_};
   else if (code > 128 && stopping_since_)
     interruption_ = {Interruption::Kind::terminated, now, stopping_since_};
@@ -113,7 +112,6 @@ void AttemptStop::note_all_gone(bool was_killed, bool has_killed_leftovers) {
   else if ((kill_at_ && now + clock_slack >= *kill_at_) ||
            (stopping_since_ && has_killed_leftovers))
     interruption_ = {Interruption::Kind::grace_expired, now, stopping_since_};
-  if (interruption_) interruption_->requeued_at = requeued_at_;
 }
 
 }  // namespace gpl::attempt

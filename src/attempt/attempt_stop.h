@@ -66,7 +66,6 @@ class AttemptStop {
   Duration lead_taken_;  ///< the part of the worker's cap that a warning takes
   std::optional<Moment> stopping_since_;
   std::optional<Moment> kill_at_;
-  std::optional<Moment> requeued_at_;
   std::optional<Interruption> interruption_;
 };
 

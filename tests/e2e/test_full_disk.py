@@ -1,6 +1,7 @@
 """The inputs of ended jobs make room on a full disk, and a client turns to another peer."""
 import json
 import os
+import re
 import subprocess
 
 import pytest
@@ -105,6 +106,21 @@ def test_a_failed_save_appears_in_the_output_of_the_job(start):
     job = node.submit("--checkpoint", "ck", "--checkpoint-every", "1s", "--", "sh", "-c",
                       "mkdir ck; head -c 55M /dev/urandom > ck/model; sleep 600")
     eventually(lambda: b"warning: cannot save the checkpoint" in node("logs", str(job)).stderr, 60)
+
+
+def test_the_copies_of_a_checkpoint_leave_the_job_its_room(start):
+    [node] = start(1)
+    done = node("run", "--checkpoint", "ck", "--checkpoint-every", "1s", "--out", "", "--", "sh", "-c",
+                "mkdir ck; for n in 1 2 3 4; do head -c 22M /dev/urandom > new && mv new ck/model || exit; sleep 3; done")
+    assert done.returncode == 0 and b"cannot save" not in done.stderr, done.stderr.decode()
+
+
+def test_a_checkpoint_is_copied_to_a_machine_without_room_for_the_jobs_data(start):
+    small, large = start(2)
+    (large.place.base / "set").write_bytes(os.urandom(100 * MIB))
+    job = large.submit("--on", large.name, "--data", large.place.base / "set", "--checkpoint", "ck",
+                       "--checkpoint-every", "1s", "--", "sh", "-c", "mkdir ck; echo 7 > ck/at; sleep 600")
+    eventually(lambda: re.search(f"saved .* ago, on .*{small.name}", ok(large, "status", job)), 60)
 
 
 def test_a_warning_waits_until_the_disk_has_space(start):

@@ -195,14 +195,13 @@ def test_the_whole_directory_lacks_what_a_lost_attempt_has_deleted(gpl, run, che
         assert ok(node, "run", "--data", f"{resumed}+:set", "--", "ls", "set").split() == ["b", "c"]
 
 
-def test_a_restarted_output_of_any_name_warns_its_download_and_its_consumer(node):
-    ran = node("run", "--checkpoint", "ck", "--out", "film.mp4",
-               *attempts("mkdir ck; echo 1 | tee ck/at > film.mp4", "echo 2 > film.mp4"), check=True)
-    for done in (ran, node("run", "--data", "last:film.mp4=input", "--", "true", check=True)):
+def test_a_restarted_log_warns_its_download_and_its_consumer(node):
+    ran = node("run", "--checkpoint", "ck*", *attempts("echo 1 | tee ck > run.log", "echo 2 >> run.log"), check=True)
+    for done in (ran, node("run", "--data", "last:run.log=input", "--", "true", check=True)):
         assert b"last attempt wrote" in done.stderr
 
 
-def test_a_save_that_cannot_be_watched_gets_a_warning(node):
-    write(node, {f"ck/{number}/x": "" for number in range(1030)} | {"ck/state": "whole"})
-    done = node("run", "--checkpoint", "ck", *shell("sleep 0.1; echo torn > ck/state; exit 1"))
-    assert b"ck/state was written shortly before" in done.stderr
+def test_a_save_that_cannot_be_watched_is_judged_by_its_times(node):
+    write(node, {f"ck/{number}/x": "" for number in range(1030)})
+    assert ok(node, "run", "--checkpoint", "ck", *attempts(
+        "sleep 0.1; echo 1 > ck/a; sleep 0.1; echo 1 > ck/b", "sleep 0.1; echo 2 > ck/a", "cat ck/a")) == "1"

@@ -21,7 +21,7 @@ OPTIONS = {
     "image": "ubuntu:24.04", "platform": "linux/aarch64", "on": "lab9", "exclude": "lab8", "label": "a=b",
     "name": "new", "env": "A=1", "env-file": "variables", "secret": "LANG", "time-limit": "1h",
     "gpu-idle-limit": "1h | --gpus 1", "grace": "1m | --signal USR2", "signal": "USR1@2m | --grace 1m",
-    "stall-limit": "1h | --grace 1m",
+    "stall-limit": "1h | --grace 1m", "resume-args": "again | --checkpoint a --checkpoint-every 1m",
     "retries": "2", "retry-on": "3 | --retries 1", "on-loss": "retry", "priority": "4", "notify": "true",
     "preemptible": "", "assign-ahead": "", "after": "1:any", "allow-pending": "", "service": "web",
     "array": "2-5%2", "each-line": "variables", "grid": "a=1,2 | --grid b=1:3", "grid-file": "rows.csv",

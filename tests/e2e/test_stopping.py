@@ -95,7 +95,7 @@ def test_a_cancellation_cuts_a_long_warning_short(start):
     ('file = write("ckpt/last", "torn")', {"ckpt/last": "old"}),
     ('os.remove("ckpt/last"); write("ckpt/tmp", "x").close(); os.rename("ckpt/tmp", "ckpt/note");'
      'write("ckpt/step2/a", "new").close(); file = write("ckpt/step2/b", "torn")',
-     {"ckpt/last": "old", "ckpt/note": "x"}),
+     {"ckpt/last": "old"}),
     ('write("ckpt/step2/tmp", "new").close(); os.rename("ckpt/step2/tmp", "ckpt/last");'
      'file = write("ckpt/step2/tmp", "torn")', {"ckpt/last": "new"}),
     ('write("ckpt/step2/a", "new").close(); os.rename("ckpt/step2", "ckpt/done")',
@@ -104,20 +104,21 @@ def test_a_cancellation_cuts_a_long_warning_short(start):
      'write("ckpt/step3/config", "x").close(); file = write("ckpt/step3/a", "torn"); time.sleep(0.3)',
      {"ckpt/last": "step2", "ckpt/step2": True, "ckpt/step2/a": "new"}),
 ], ids=["in place", "several files", "renamed file", "renamed directory", "renamed pointer"])
-def test_only_renamed_files_of_a_killed_save_count(start, save, restored):
+def test_a_killed_save_is_dropped_whole(start, save, restored):
     done = start()("run", "--checkpoint", "ckpt", "--retries", "2", "--", PYTHON, "-c", SAVER, save)
     assert (done.returncode, done.stdout.decode().strip()) == (0, str(restored)), done.stderr.decode()
 
 
 @pytest.mark.parametrize("script, expected", [
     ("trap 'echo 2 > ckpt/a; sleep 600' TERM; while sleep 0.1; do :; done", "1"),
-    ("trap '' TERM; echo 2 > ckpt/a; sleep 600", "2"),
+    ("trap '' TERM; echo 2 | tee ckpt/a > ckpt/b; sleep 600", "2"),
     ("exec 3> ckpt/a; echo torn >&3; exec sleep 600", "1"),
 ], ids=["between two files", "not saving", "no handler"])
 def test_the_time_limit_leaves_the_last_whole_save(start, script, expected):
     done = start()("run", "--checkpoint", "ckpt", "--checkpoint-every", "1s", "--retries", "2", "--time-limit", "1s",
                    "--grace", "2s", "--", "sh", "-c",
-                   f"case $GPL_ATTEMPT in 1) mkdir ckpt; echo 1 > ckpt/a; exit 1;; 2) {script};; 3) cat ckpt/a;; esac")
+                   f"case $GPL_ATTEMPT in 1) mkdir ckpt; sleep 0.1; echo 1 > ckpt/a; echo 1 > ckpt/b; exit 1;;"
+                   f"2) {script};; 3) cat ckpt/a;; esac")
     assert (done.returncode, done.stdout.decode().strip()) == (0, expected)
 
 
@@ -131,26 +132,9 @@ def test_a_killed_job_passes_on_its_whole_checkpoint_and_keeps_the_unfinished_sa
     assert (node.place.work / "gpl-interrupted/ckpt/last").read_text() == "torn"
 
 
-def test_a_save_does_not_count_if_a_wrapper_hides_its_kill_for_lack_of_memory(gpl, run):
-    counters = run.base / "vmstat"
-    counters.write_text("oom_kill 0\n")
-    with Cluster(gpl, run.base, 1) as cluster:
-        node = cluster.nodes[0]
-        node.lose()
-        node.start(before=["unshare", "-m", "sh", "-c", f'mount --bind {counters} /proc/vmstat && exec "$@"', "sh"])
-        save = f'file = write("ckpt/last", "torn"); time.sleep(0.5); write("{counters}", "oom_kill 1").close()'
-        done = node("run", "--checkpoint", "ckpt", "--retries", "2", "--", "sh", "-c", '"$@" || exit 1', "sh",
-                    PYTHON, "-c", SAVER, save)
-        assert (done.returncode, done.stdout.decode().strip()) == (0, str({"ckpt/last": "old"}))
-
-
-@pytest.mark.parametrize("wrapper, pause", [
-    (["sh", "-c", '"$@" || exit 1', "sh"], 0),
-    ([PYTHON, "-c", "import subprocess, sys; sys.exit(subprocess.call(sys.argv[1:]) != 0)"], 2),
-], ids=["reported", "silent"])
-def test_a_save_does_not_count_if_a_wrapper_hides_its_kill(start, wrapper, pause):
-    done = start()("run", "--checkpoint", "ckpt", "--retries", "2", "--", *wrapper, PYTHON, "-c", SAVER,
-                   f'file = write("ckpt/last", "torn"); time.sleep({pause})')
+def test_a_save_does_not_count_if_a_wrapper_hides_its_kill(start):
+    done = start()("run", "--checkpoint", "ckpt", "--retries", "2", "--", "sh", "-c", '"$@" || exit 1', "sh",
+                   PYTHON, "-c", SAVER, 'file = write("ckpt/last", "torn"); time.sleep(1)')
     assert (done.returncode, done.stdout.decode().strip()) == (0, str({"ckpt/last": "old"}))
 
 
@@ -161,15 +145,6 @@ def test_a_periodic_copy_waits_for_the_rest_of_a_save(start):
                       "mkdir ckpt; for n in $(seq 24); do touch ckpt/$n; sleep 0.3; done; echo saved; sleep 600")
     eventually(lambda: node.job(job)["checkpoint_state"] == "saved")
     assert ok(node, "logs", job) == "saved"
-
-
-@pytest.mark.parametrize("write, name, warns", [
-    ("echo $GPL_ATTEMPT >>", "scores", True), ("seq $GPL_ATTEMPT >", "log.txt", False),
-    ("echo $GPL_ATTEMPT >", "model.pt", False)])
-def test_a_file_that_lacks_the_lines_of_earlier_attempts_gets_a_warning(start, write, name, warns):
-    done = start()("run", "--checkpoint", "ckpt", "--retries", "1", "--out", name, "--", "sh", "-c",
-                   f"mkdir -p ckpt; touch ckpt/a; {write} {name}; [ $GPL_ATTEMPT = 2 ]")
-    assert (done.returncode, f"started {name} again".encode() in done.stderr) == (0, warns)
 
 
 COUNT = ("mkdir -p ckpt out; n=$(($(cat ckpt/n$GPL_TASK_ID 2>/dev/null || echo 0) + 1)); echo $(cat code) $n;"

@@ -70,12 +70,11 @@ struct Interruption {
   enum class Kind {
     terminated,     ///< the command died of a signal that asked it to stop
     grace_expired,  ///< gpl sent SIGKILL after asking
-    killed,         ///< SIGKILL came without warning
+    killed,         ///< by SIGKILL or a crash, without warning
   };
   Kind kind = Kind::killed;
   Moment at;
-  std::optional<Moment> stopping_since;    ///< when gpl first signalled it to stop
-  std::optional<Moment> requeued_at = {};  ///< by the job itself, which has saved before that
+  std::optional<Moment> stopping_since;  ///< when gpl first signalled it to stop
 };
 
 /// What all attempts of a process have in common; outlives them.

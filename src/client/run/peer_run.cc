@@ -538,10 +538,11 @@ void Attendance::pass_on(int number) {
 
 void Attendance::cancel() {
   await_hearing();
-  cancelling_ = session_.ask(wire::CancelJob{*job_, std::nullopt}, [this](wire::Answer&&) {
-    is_unheard_ = false;
-    if (leave_when_cancelled_) leave_ = true;
-  });
+  cancelling_ =
+      session_.ask(wire::CancelJob{*job_, std::nullopt, interrupts_ > 1}, [this](wire::Answer&&) {
+        is_unheard_ = false;
+        if (leave_when_cancelled_) leave_ = true;
+      });
 }
 
 void Attendance::output_failed(wire::OutputStream stream, int error) {

@@ -45,6 +45,7 @@ std::string request_key(const wire::Question& question) {
 void note_asked_before(wire::Question& question) {
   if (auto* submit = std::get_if<wire::SubmitJob>(&question)) submit->again = true;
   if (auto* rerun = std::get_if<wire::RerunJob>(&question)) rerun->again = true;
+  if (auto* cancel = std::get_if<wire::CancelJob>(&question)) cancel->kills = false;
 }
 
 Error version_mismatch(const wire::Hello& peer, bool is_private_queue) {
