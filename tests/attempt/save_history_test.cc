@@ -141,6 +141,25 @@ TEST_CASE("a status file and an appended log neither split a save nor join two")
   CHECK(job.dropped() == SavedPaths{"weights-2"});
 }
 
+TEST_CASE("a row that is appended to a table that was once rewritten costs no save") {
+  Saver job;
+  job.write("metrics", 10);
+  job.tick(60'000);
+  job.write("metrics", 30, SaveHistory::Change::rewritten);
+  job.write("last");
+  job.tick(60'000);
+  job.write("metrics", 40, SaveHistory::Change::appended);
+  CHECK(job.dropped().empty());
+}
+
+TEST_CASE("an attempt may finish fewer items than the one before") {
+  Saver first;
+  for (int item = 0; item < 100; ++item) first.write("item-" + std::to_string(item));
+  Saver second(first.history.judge({}).last_save);
+  second.write("item-100");
+  CHECK(second.dropped().empty());
+}
+
 TEST_CASE("files that are written in turns without a pause are dropped together") {
   for (int steps = 1; steps < 8; ++steps) {
     CAPTURE(steps);

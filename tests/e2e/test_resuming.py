@@ -23,7 +23,7 @@ SAVE = ("save() { mkdir -p out/step-$1; sleep 0.1; echo $1 > out/step-$1/.tmp; m
     ("mkdir out/step-2; sleep 0.1", "1")], ids=["fewer files", "open file", "whole", "only a directory"])
 def test_the_last_save_is_kept_or_dropped_whole_and_earlier_ones_stay(node, checkpoint, failure, steps):
     said = ok(node, "run", "--checkpoint", checkpoint, "--out", "", *attempts(
-        f"{SAVE} save 1; {failure}", "find out -mindepth 1 | sort"))
+        f"{SAVE} save 1; {failure}", "find * -mindepth 1 | sort"))
     assert said.split() == [f"out/step-{step}{name}" for step in steps for name in ("", "/model", "/state")]
 
 

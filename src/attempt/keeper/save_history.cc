@@ -74,10 +74,12 @@ void SaveHistory::start_save() {
   new_directory_kinds_.clear();
 }
 
-void SaveHistory::join_save(const std::string& path, File& file) {
+void SaveHistory::join_save(const std::string& path, File& file, bool was_in_saves) {
   if (file.last.save == save_ && file.is_in_saves()) return;
   file.before = std::exchange(file.last, {save_});
-  if (file.is_in_saves()) members_.push_back(path);
+  file.before.is_in_save = file.before.is_in_save && was_in_saves;
+  if (file.is_in_saves()) return members_.push_back(path);
+  file.before.is_in_save = false;
 }
 
 SaveHistory::File& SaveHistory::begin(const std::string& path, Moment now, bool is_directory) {
@@ -89,6 +91,7 @@ SaveHistory::File& SaveHistory::begin(const std::string& path, Moment now, bool 
     return true;
   });
   File& file = files_[path];
+  const bool was_in_saves = file.is_in_saves();
   const bool is_quick = file.writes > 0 && now - file.written_at < max_pause_;
   file.is_solo = is_quick && (file.is_solo || file.last.order == order_) && !is_directory;
   file.quick_writes = is_quick && !is_directory ? file.quick_writes + 1 : 0;
@@ -99,7 +102,7 @@ SaveHistory::File& SaveHistory::begin(const std::string& path, Moment now, bool 
   if (names_save && new_directory_kinds_.contains(kind_of_path(path))) is_repeated = true;
   if (file.is_in_saves() && (is_repeated || has_paused(now))) start_save();
   if (is_directory && is_numbered(path)) new_directory_kinds_.insert(kind_of_path(path));
-  join_save(path, file);
+  join_save(path, file, was_in_saves);
   file.last.exists = true;
   file.began_at = file.written_at = now;
   if (!file.is_log && !file.is_solo) file.last.order = ++order_;
@@ -143,11 +146,11 @@ void SaveHistory::closed(const std::string& path, Moment now, Change change) {
       (may_be_part ? file.written_at : now) - *file.outlasts_since >= milliseconds(200))
     mark_as_log(path);
   file.written_at = now;
-  if (change == Change::rewritten || file.is_renamed) {
-    file.was_rewritten = true;
+  // A program that resumes may cut its log short, and then goes on with it.
+  if (file.is_renamed || (change == Change::rewritten && now - file.began_at < max_pause_))
     file.is_log = false;
-  }
-  if (change == Change::appended && !file.was_rewritten) mark_as_log(path);
+  else if (change == Change::appended)
+    mark_as_log(path);
 }
 
 void SaveHistory::made_directory(const std::string& path, Moment now) { begin(path, now, true); }
@@ -163,7 +166,7 @@ void SaveHistory::removed(const std::string& path, Moment now) {
     File& file = files_[each];
     open_.erase(each);
     file.is_open = file.is_log = false;
-    join_save(each, file);
+    join_save(each, file, file.is_in_saves());
     file.last = {save_};
     file.written_at = now;
   }
@@ -178,13 +181,13 @@ void SaveHistory::renamed_to(const std::string& path, Moment now, bool is_from_r
     temporary_.insert(source);
     files_.erase(source);
     files_.erase(files_.lower_bound(source + '/'), files_.lower_bound(source + char{'/' + 1}));
-    std::erase(members_, source);
+    if (!members_.empty() && members_.back() == source) members_.pop_back();
     if (was.last.order == order_) --order_;
   }
   File& file = begin(path, is_temporary ? was.began_at : now, false);
   file.written_at = now;
   file.last.size_bytes = size_of_(path);
-  file.is_renamed = file.was_rewritten = true;
+  file.is_renamed = true;
   file.is_log = false;
   file.is_open = was.is_open;
   note_completed(file, now);
@@ -208,7 +211,8 @@ std::map<std::uint64_t, SaveHistory::Summary> SaveHistory::summarise() const {
   std::map<std::uint64_t, Summary> saves = {{0, inherited_}};
   for (const auto& [path, file] : files_)
     for (const Version* version : {&file.before, &file.last}) {
-      if (!version->exists || !file.is_in_saves() || (file.is_directory && !is_numbered(path)))
+      if (!version->exists || !version->is_in_save || !file.is_in_saves() ||
+          (file.is_directory && !is_numbered(path)))
         continue;
       Summary& save = saves[version->save];
       Summary::Amount& amount = save.kinds[kind_of_path(path)];
@@ -242,9 +246,13 @@ const char* SaveHistory::find_shortfall(std::uint64_t number, const Summary& sav
                                         const Summary& before) const {
   const Summary::Amount has = total(save);
   const Summary::Amount had = total(before);
+  // A job that writes a file for each item, such as a frame, has no fixed number of them.
+  constexpr std::uint64_t max_shards = 16;
+  if (before.kinds.size() == 1 && had.files > max_shards) return nullptr;
   // The first save often follows settings, which are not written again.
   const bool ends_alike =
       has.files > 0 && save.last_kind == before.last_kind &&
+      before.kinds.contains(save.last_kind) &&
       save.kinds.at(save.last_kind).files >= before.kinds.at(save.last_kind).files &&
       had.bytes <= has.bytes + small_file_bytes;
   // Some saves also have a best model, or a report.
@@ -264,7 +272,7 @@ const char* SaveHistory::find_shortfall(std::uint64_t number, const Summary& sav
 void SaveHistory::drop_saves(std::set<std::uint64_t>& saves, Verdict& verdict) const {
   std::multimap<std::uint64_t, std::uint64_t, std::greater<>> replaced;
   for (const auto& [path, file] : files_)
-    if (file.is_in_saves() && file.before.exists && !file.is_directory)
+    if (file.is_in_saves() && file.before.exists && file.before.is_in_save && !file.is_directory)
       replaced.emplace(file.last.save, file.before.save);
   for (const auto& [later, earlier] : replaced)
     if (saves.contains(later)) saves.insert(earlier);
@@ -338,7 +346,8 @@ SaveHistory::Verdict SaveHistory::judge(const std::set<std::string>& open) const
     for (const auto& [kind, amount] : best->kinds)
       if ((kind == best->last_kind) == is_last)
         verdict.last_save += std::format("{} {} {}\n", amount.files, amount.bytes, kind);
-  if (verdict.last_save.size() > 4000) verdict.last_save.clear();
+  constexpr std::size_t max_link_bytes = 1000;  // on XFS and macOS
+  if (verdict.last_save.size() > max_link_bytes) verdict.last_save.clear();
   return verdict;
 }
 

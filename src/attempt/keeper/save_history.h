@@ -24,7 +24,7 @@ class SaveHistory {
     std::string culprit;  ///< a file of the incomplete save; "": nothing is dropped
     const char* fault = "";
     std::vector<std::string> dropped;  ///< written or removed; a directory follows its contents
-    std::string last_save;             ///< describes the last whole one, in less than 4 KiB
+    std::string last_save;             ///< describes the last whole one, as a link's target
   };
 
   /// `inherited` is the `last_save` of an earlier attempt, or "".
@@ -52,6 +52,7 @@ class SaveHistory {
     std::uint64_t size_bytes = 0;
     std::uint64_t order = 0;  ///< among all writes
     bool exists = false;
+    bool is_in_save = true;  ///< the file was no log or status file then
   };
   struct File {
     Version last, before;
@@ -60,7 +61,7 @@ class SaveHistory {
     std::uint64_t writes = 0;
     int quick_writes = 0;  ///< in a row, each within a pause of the one before
     bool is_open = false, is_renamed = false, is_directory = false;
-    bool is_log = false, was_rewritten = false;
+    bool is_log = false;
     bool is_solo = false;  ///< it was written twice with no other file in between
 
     bool is_frequent() const { return is_solo || quick_writes >= 3; }
@@ -83,7 +84,7 @@ class SaveHistory {
   bool has_paused(Moment now);
   void start_save();
   void note_completed(const File& file, Moment now);
-  void join_save(const std::string& path, File& file);
+  void join_save(const std::string& path, File& file, bool was_in_saves);
   std::map<std::uint64_t, Summary> summarise() const;
   Summary::Amount total(const Summary& save) const;
   const char* find_shortfall(std::uint64_t number, const Summary& save,

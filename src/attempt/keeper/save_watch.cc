@@ -248,7 +248,7 @@ void SaveWatch::take(const posix::FileEvent& event) {
   if (!history_->is_log(path)) review_later();
 }
 
-InterruptedSave SaveWatch::finish(bool has_failed,
+InterruptedSave SaveWatch::finish(bool has_failed, bool exited_with_0,
                                   const std::optional<Interruption>& interruption) {
   // Only other attempts can keep the queue filled.
   constexpr int max_reads = 1000;
@@ -269,7 +269,7 @@ InterruptedSave SaveWatch::finish(bool has_failed,
   }
   const SaveHistory::Verdict verdict = judge(open);
   InterruptedSave save;
-  if (!has_failed) return save;
+  if (!has_failed || (exited_with_0 && !interruption && open.empty())) return save;
   for (const std::string& path : verdict.dropped)
     if (!path.ends_with('/'))
       save.paths.push_back(stored(path));

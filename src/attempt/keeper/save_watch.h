@@ -46,8 +46,10 @@ class SaveWatch {
 
   /// When the job last wrote to its checkpoint, other than to a log. Unset without file events.
   std::optional<Moment> written_at() const { return written_at_; }
-  /// Once no process is left: what the checkpoint must leave out.
-  InterruptedSave finish(bool has_failed, const std::optional<Interruption>& interruption);
+  /// Once no process is left: what the checkpoint must leave out. A command that was
+  /// stopped `has_failed` even if it `exited_with_0`.
+  InterruptedSave finish(bool has_failed, bool exited_with_0,
+                         const std::optional<Interruption>& interruption);
 
  private:
   friend class SaveEvents;

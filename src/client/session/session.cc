@@ -145,11 +145,7 @@ Asked Session::ask(wire::Question question, Told told, Anew anew) {
   return {*this, number};
 }
 
-void Session::set_job(JobId job) {
-  job_ = job;
-  // The number would name another job in another cluster.
-  if (place_.ssh_hosts.size() > 1 && place_.cluster.empty()) learn_peers();
-}
+void Session::set_job(JobId job) { job_ = job; }
 
 void Session::collect_for(Duration time) {
   if (!collecting_.pending()) collecting_ = loop_->after(time, [this] { send_collected(); });
@@ -501,7 +497,7 @@ void Session::greet(wire::Answer& answer) {
   if (place_.device && !hello->challenge->empty())
     send(wire::ProveDevice{auth::bytes_of(place_.device->public_half),
                            auth::prove_device(*place_.device, *hello->challenge)});
-  if (!ssh() || place_.cluster.empty() || places_.name() == settled_at_) return settle();
+  if (!ssh() || connections_ == 0 || places_.name() == settled_at_) return settle();
   cluster_check_ = send(wire::AskCluster{});
 }
 
@@ -509,6 +505,8 @@ void Session::check_cluster(const wire::Answer& answer) {
   const auto* status = std::get_if<wire::ClusterStatus>(&answer);
   if (status == nullptr || status->cluster.empty())
     return try_next({Code::not_found, places_.name() + ": the peer is not ready"});
+  if (place_.cluster.empty())
+    return try_next({Code::not_found, places_.name() + ": it may belong to another cluster"});
   if (status->cluster != place_.cluster)
     return refused({Code::invalid, "the peer belongs to another cluster"});
   settle();
@@ -527,9 +525,11 @@ void Session::settle() {
   said_waiting_ = false;
   places_.settled();
   const bool uses_tcp = std::holds_alternative<net::PeerAddress>(places_.current());
-  if (connections_ == 1 && (uses_tcp ? !place_.proof->machines : place_.ssh_hosts.size() > 1))
+  if (connections_ == 1 && uses_tcp && !place_.proof->machines)
     learning_ = loop_->after(place_.before_learning, [this] { learn_peers(); });
   for (const auto& [number, asked] : outstanding_) ask_anew(number);
+  // A job's number would name another job in another cluster.
+  if (place_.ssh_hosts.size() > 1 && place_.cluster.empty()) learn_peers();
   if (uses_tcp && place_.proof->machines && place_.proof->purpose == auth::Purpose::client)
     learn_machines();
   silent_looks_ = 0;

@@ -220,12 +220,15 @@ class CheckpointSnapshot {
   Result<ChangedFiles> list() const {
     if (*wish_.is_pattern) {
       Result<ChangedFiles> changed = find_changed_files(*order_.description, work_, staged_);
-      if (changed.ok())
-        std::erase_if(changed.value().removed, [&](const std::string& path) {
-          const auto below = dropped_.lower_bound(path + "/");
-          return is_within(dropped_, path) ||
-                 (below != dropped_.end() && is_at_or_below(*below, path));
-        });
+      if (!changed.ok()) return changed;
+      std::erase_if(changed.value().entries, [](const artifact::Entry& entry) {
+        return is_at_or_below(entry.path, attempt::AttemptFolder::interrupted_directory);
+      });
+      std::erase_if(changed.value().removed, [&](const std::string& path) {
+        const auto below = dropped_.lower_bound(path + "/");
+        return is_within(dropped_, path) ||
+               (below != dropped_.end() && is_at_or_below(*below, path));
+      });
       return changed;
     }
     artifact::SelectionOptions options;

@@ -25,7 +25,7 @@ report_status() {
   while kill -0 $$; do
     read -r uptime _ </proc/uptime
     echo "$uptime" >status && mv status checkpoint/status
-    sleep 0.2
+    sleep 0.05
   done
 }
 
