@@ -118,7 +118,7 @@ def test_resume_takes_the_newer_files_of_a_machine_that_crashed(gpl, run):
         node.lose()
         node.boot()
         node("wait", job)
-        for which, state in (("latest", "a:1 b:1"), ("unsaved", "a:1 b:2")):
+        for which, state in (("latest", "a:1 b:1"), ("unsaved", "a:1 b:2 frame:2")):
             assert ok(node, "attach", ok(node, "rerun", "--resume", "--generation", which, job, *shell(SHOW))) == state
         assert (node.place.work / "frame").read_text() == "2\n"
 
@@ -150,7 +150,8 @@ def test_a_torn_file_of_a_pattern_is_not_the_result(node):
 def test_one_large_change_does_not_freeze_the_previous_generation(node):
     job = node.submit("--checkpoint", ".", "--checkpoint-every", "1s", *shell(
         "for n in 1 2 3; do echo $n > new; truncate -s 2M new; [ $n != 2 ] || truncate -s 30M cache; mv new state; "
-        f"until [ -e {node.place.work}/go$n ]; do sleep 0.1; done; done; echo torn > state; exit 1"))
+        f"until [ -e {node.place.work}/go$n ]; do sleep 0.1; done; done; "
+        "echo torn | dd of=state conv=notrunc; exit 1"))
 
     def resumed(*options):
         return node("attach", ok(node, "rerun", "--resume", *options, job, "--", "head", "-1", "state")).stdout

@@ -75,7 +75,7 @@ def description(peer, of):
     fields = reply[1][1][0][0][23]
     tree, checkpoint = 3, 14
     fields[0][2].sort()  # the variables
-    fields[tree], fields[checkpoint] = None, fields[checkpoint] and fields[checkpoint][:2]
+    fields[tree], fields[checkpoint] = None, fields[checkpoint] and fields[checkpoint][:2] + fields[checkpoint][7:]
     return fields
 
 

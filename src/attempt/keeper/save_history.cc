@@ -65,8 +65,7 @@ void SaveHistory::start_save() {
   constexpr std::size_t max_shapes = 1000;
   std::size_t shape = 0;
   for (const std::string& path : members_)
-    if (const File& file = files_[path];
-        file.last.exists && !file.is_directory && file.is_in_saves())
+    if (const File& file = files_[path]; file.last.is_complete && file.is_in_saves())
       shape += std::hash<std::string>()(kind_of_path(path));
   if (shape != 0 && known_shapes_.size() < max_shapes) known_shapes_.try_emplace(shape, save_);
   ++save_;
@@ -125,7 +124,8 @@ bool SaveHistory::modified(const std::string& path, Moment now) {
   return true;
 }
 
-void SaveHistory::note_completed(const File& file, Moment now) {
+void SaveHistory::note_completed(File& file, Moment now) {
+  file.last.is_complete = true;
   for (const std::string& path : open_)
     if (File& other = files_[path]; other.began_at <= file.began_at && !other.outlasts_since)
       other.outlasts_since = now;
@@ -216,7 +216,7 @@ std::map<std::uint64_t, SaveHistory::Summary> SaveHistory::summarise() const {
         continue;
       Summary& save = saves[version->save];
       Summary::Amount& amount = save.kinds[kind_of_path(path)];
-      if (file.is_directory || temporary_.contains(path)) {
+      if (!version->is_complete || temporary_.contains(path)) {
         if (save.last_path.empty()) save.last_path = path;
         continue;
       }

@@ -52,7 +52,8 @@ class SaveHistory {
     std::uint64_t size_bytes = 0;
     std::uint64_t order = 0;  ///< among all writes
     bool exists = false;
-    bool is_in_save = true;  ///< the file was no log or status file then
+    bool is_complete = false;  ///< closed or renamed, which a link never is
+    bool is_in_save = true;    ///< the file was no log or status file then
   };
   struct File {
     Version last, before;
@@ -83,7 +84,7 @@ class SaveHistory {
   File& begin(const std::string& path, Moment now, bool is_directory);
   bool has_paused(Moment now);
   void start_save();
-  void note_completed(const File& file, Moment now);
+  void note_completed(File& file, Moment now);
   void join_save(const std::string& path, File& file, bool was_in_saves);
   std::map<std::uint64_t, Summary> summarise() const;
   Summary::Amount total(const Summary& save) const;

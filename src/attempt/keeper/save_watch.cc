@@ -13,6 +13,7 @@
 
 #include "gpl/artifact/checkpoint_paths.h"
 #include "gpl/artifact/folder.h"
+#include "gpl/artifact/withheld_list.h"
 #include "gpl/attempt/saves.h"
 #include "gpl/core/command_line.h"
 #include "gpl/core/job_paths.h"
@@ -108,10 +109,14 @@ bool SaveWatch::is_relevant(const std::string& path, bool is_directory) const {
 }
 
 SaveHistory::Change SaveWatch::compare_end(const std::string& path) {
+  struct stat status = {};
+  // Opening a placeholder would count as the job's read of a withheld file.
+  if (::fstatat(work_.get(), path.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0 ||
+      !S_ISREG(status.st_mode) || artifact::is_placeholder(status))
+    return {};
   const posix::Fd file =
       posix::open_job_path(work_.get(), path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-  struct stat status = {};
-  if (::fstat(file.get(), &status) != 0 || !S_ISREG(status.st_mode)) return {};
+  if (!file.valid()) return {};
   const auto bytes_before = [&](std::uint64_t end) {
     std::string bytes(std::min<std::uint64_t>(end, 64), '\0');
     (void)!::pread(file.get(), bytes.data(), bytes.size(), static_cast<off_t>(end - bytes.size()));

@@ -148,7 +148,10 @@ bool CheckpointWriters::has_interfered(const std::vector<artifact::Entry>& befor
     } else if (is_gone || is->inode != was.inode || is->ctime_ns != was.ctime_ns) {
       // A status file may change faster than the directory can be listed.
       if (was.size_bytes > max_progress_file_bytes || (is_gone && is_patient)) return true;
-      wait_for(was.path, was.size_bytes);
+      const auto seen = order_.rewritten->find(was.path);
+      if (is_gone || is->inode == was.inode || seen == order_.rewritten->end() ||
+          seen->second.second <= max_changes_in_save)
+        wait_for(was.path, was.size_bytes);
     }
   }
   for (const std::string& path : written_) {
