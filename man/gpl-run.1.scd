@@ -102,7 +102,7 @@ warning. A default of the project does not.
 
 *--stall-limit* _DUR_
 	Stop an attempt in which no node has printed or written a file for _DUR_, at least 1s, as
-	after a stuck collective. The exit code is 124, and *--retries* applies. No *--signal* is
+	after a stuck collective. Files in memory count only in the job's directory. The exit code is 124, and *--retries* applies. No *--signal* is
 	sent. If *py-spy* is on the job's or the worker's PATH and may trace the job, the stacks of
 	its Python processes are first written to its standard error. Default: no limit.
 
@@ -385,6 +385,7 @@ start with ../ or be absolute paths inside the project.
 	Append _ARGS_ to the command whenever a checkpoint is restored: after a retry, a preemption,
 	a lost machine or *gpl rerun --resume*. _ARGS_ is split at spaces outside quotes, and may
 	contain the command's placeholders. A checkpoint that so far has only a log counts too.
+	A script of *sh -c* gets the arguments if a name follows it: *sh -c 'train "$@"' sh*.
 
 *--same-path*
 	Mount the job's copy at the project's path even on a machine that has the project itself.

@@ -19,6 +19,7 @@
 #include "gpl/client/local_terminal.h"
 #include "gpl/client/private_queue.h"
 #include "gpl/client/project_layout.h"
+#include "gpl/core/command_line.h"
 #include "gpl/core/job_kind.h"
 #include "gpl/core/text.h"
 #include "gpl/jobspec/batch_sizing.h"
@@ -190,6 +191,14 @@ Result<JobRequest> read_options(const cli::ParsedOptions& given, std::string& fa
       if (Status read = option.read(text, asked); !read.ok()) return std::move(read).error();
   }
   faulty.clear();
+  // The shell would take the first argument for the script's name.
+  if (const std::vector<std::string>& words = job.spec.command;
+      job.checkpoint && !job.checkpoint->resume_arguments->empty() && words.size() == 3 &&
+      has_word("sh bash dash zsh", base_name(words[0])) && words[1].starts_with('-') &&
+      words[1].ends_with('c'))
+    return Error{Code::invalid, "--resume-args: a script of " + words[0] +
+                                    " -c would not get them. Write: " + words[0] +
+                                    " -c 'COMMAND \"$@\"' " + words[0]};
   std::set<std::string> names;
   for (const client::DataWish& wish : asked.data)
     if (!names.insert(wish.name).second)

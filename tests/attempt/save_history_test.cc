@@ -160,6 +160,32 @@ TEST_CASE("an attempt may finish fewer items than the one before") {
   CHECK(second.dropped().empty());
 }
 
+TEST_CASE("a series of items loses only the one that was open") {
+  Saver job;
+  for (int item = 0; item < 12; ++item) {
+    job.tick(1000);
+    job.write("item-" + std::to_string(item));
+  }
+  CHECK(job.dropped({"item-11"}) == SavedPaths{"item-11"});
+}
+
+TEST_CASE("shards belong to one save, but the files of quick steps do not") {
+  Saver shards;
+  for (const char* name : {"shard0", "shard1", "shard2", "shard0"}) shards.write(name);
+  CHECK(shards.dropped() == SavedPaths{"shard0", "shard1", "shard2"});
+  Saver steps;
+  for (const char* name : {"model1", "step", "model2", "step"}) steps.write(name);
+  CHECK(steps.dropped().empty());
+}
+
+TEST_CASE("a file that another change has followed was not closed by a kill") {
+  Saver job;
+  job.write("model");
+  CHECK(job.history.closed_between({}, job.now, job.now) == SavedPaths{"model"});
+  job.history.removed("older", job.now);
+  CHECK(job.history.closed_between({}, job.now, job.now).empty());
+}
+
 TEST_CASE("files that are written in turns without a pause are dropped together") {
   for (int steps = 1; steps < 8; ++steps) {
     CAPTURE(steps);

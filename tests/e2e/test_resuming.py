@@ -5,7 +5,7 @@ import pytest
 from capabilities import needs
 from cluster import Cluster
 from conftest import eventually
-from continuity import one_worker, shell
+from continuity import contents, one_worker, shell, write
 from members import ok, refused
 from test_generations import SHOW, attempts
 
@@ -40,6 +40,17 @@ def test_a_log_keeps_its_rows_when_the_save_beside_it_is_dropped(node):
         SHOW)) == "ck/a:1 ck/b:1 ck/rows:1 ck/rows:2"
 
 
+def test_a_file_that_is_rewritten_with_the_same_ending_is_no_log(node):
+    assert ok(node, "run", "--checkpoint", "ck", "--out", "", *attempts(
+        "mkdir ck; sleep 0.1; printf '1%999s' > ck/a; echo 1 > ck/b", "printf '2%1999s' > ck/a", "cat ck/a")) == "1"
+
+
+def test_a_dropped_save_deletes_no_local_file(node):
+    write(node, {"kept/old": "0"})
+    node("run", "--checkpoint", "kept", *attempts("echo 1 > kept/a", "rm kept/old; exec 3> kept/a; kill -9 $$"))
+    assert contents(node, "kept") == {"old": "0", "a": "1\n"}
+
+
 def test_an_open_log_that_was_never_stored_does_not_cost_the_save(node):
     assert ok(node, "run", "--checkpoint", "ck", "--out", "", *attempts(
         "mkdir ck; sleep 0.1; exec 3> ck/trace; echo 1 >&3; sleep 0.1; echo 1 > ck/a; sleep 0.5; kill -9 $$",
@@ -72,6 +83,7 @@ def test_the_resume_arguments_are_appended_only_when_a_checkpoint_is_restored(no
     for options, first in ((["--resume"], "1:2:a b"), ([], "1:0:"), (["--resume", "--resume-args", "x y"], "1:2:y")):
         assert node("attach", ok(node, "rerun", "--retries", "0", *options, job)).stdout.decode().strip() == first
     assert "requires --checkpoint" in refused(node, "run", "--resume-args", "x", "--", "true", code=2)
+    assert "would not get" in refused(node, "run", "--checkpoint", "ck", "--resume-args", "x", *shell("true"), code=2)
     assert "quote" in refused(node, "run", "--checkpoint", "ck", "--resume-args", "'x", "--", "true", code=2)
 
 

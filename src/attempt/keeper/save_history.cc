@@ -12,6 +12,7 @@ namespace gpl::attempt {
 namespace {
 
 constexpr std::uint64_t small_file_bytes = std::uint64_t{1} << 20U;
+constexpr const char* digits = "0123456789";
 constexpr const char* was_open = "was still open";
 constexpr const char* has_fewer_files = "is in a save with fewer files than the one before";
 constexpr const char* has_fewer_bytes = "is in a save that is much smaller than the one before";
@@ -23,7 +24,7 @@ std::string kind_of_path(std::string_view path) {
 }
 
 bool is_numbered(std::string_view path) {
-  return path.substr(path.rfind('/') + 1).find_first_of("0123456789") != path.npos;
+  return path.substr(path.rfind('/') + 1).find_first_of(digits) != path.npos;
 }
 
 /// A counter or a name may well become shorter.
@@ -61,6 +62,24 @@ bool SaveHistory::has_paused(Moment now) {
   return true;
 }
 
+/// Whether a new file such as frame-7 follows frame-6 as the next item or step, and not as the next
+/// shard. It does after a file of another kind, and in a series that is too long for one save.
+bool SaveHistory::is_next_in_series(const std::string& path, Moment now) {
+  constexpr int max_shards = 16;
+  const std::string kind = kind_of_path(path);
+  const std::string_view name = std::string_view(path).substr(path.rfind('/') + 1);
+  const std::size_t digits_end = name.find_first_not_of(digits, name.find_first_of(digits));
+  if (!is_numbered(name) || name.find_first_of(digits, digits_end) != name.npos ||
+      !member_kinds_.contains(kind) || members_.empty())
+    return false;
+  const std::int64_t pauses = (now - save_began_at_).count_ms / max_pause_.count_ms;
+  if (new_directory_kinds_.empty() ? member_kinds_[kind] >= max_shards || pauses >= 2
+                                   : pauses >= 12 && size_of_(members_.back()) <= small_file_bytes)
+    series_kinds_.insert(kind);
+  return series_kinds_.contains(kind) ||
+         (new_directory_kinds_.empty() && kind_of_path(members_.back()) != kind);
+}
+
 void SaveHistory::start_save() {
   constexpr std::size_t max_shapes = 1000;
   std::size_t shape = 0;
@@ -70,6 +89,7 @@ void SaveHistory::start_save() {
   if (shape != 0 && known_shapes_.size() < max_shapes) known_shapes_.try_emplace(shape, save_);
   ++save_;
   members_.clear();
+  member_kinds_.clear();
   new_directory_kinds_.clear();
 }
 
@@ -99,7 +119,13 @@ SaveHistory::File& SaveHistory::begin(const std::string& path, Moment now, bool 
   const bool names_save = is_directory && is_numbered(path) &&
                           !new_directory_kinds_.contains(kind_of_path(ancestor_of(path, 1)));
   if (names_save && new_directory_kinds_.contains(kind_of_path(path))) is_repeated = true;
+  if (file.writes == 0 && !is_directory && is_next_in_series(path, now)) is_repeated = true;
   if (file.is_in_saves() && (is_repeated || has_paused(now))) start_save();
+  if (file.is_in_saves()) {
+    if (member_kinds_.empty()) save_began_at_ = now;
+    ++member_kinds_[kind_of_path(path)];
+    ++changes_;
+  }
   if (is_directory && is_numbered(path)) new_directory_kinds_.insert(kind_of_path(path));
   join_save(path, file, was_in_saves);
   file.last.exists = true;
@@ -137,6 +163,7 @@ void SaveHistory::closed(const std::string& path, Moment now, Change change) {
   if (found == files_.end() || !std::exchange(found->second.is_open, false)) return;
   File& file = found->second;
   file.last.size_bytes = size_of_(path);
+  file.closed_after = changes_;
   open_.erase(path);
   note_completed(file, now);
   // A small file that stayed open beyond another is a log too. A numbered one may be a rank's part
@@ -162,6 +189,7 @@ void SaveHistory::removed(const std::string& path, Moment now) {
        at != files_.end() && is_at_or_below(at->first, path); ++at)
     if (at->second.last.exists) paths.push_back(at->first);
   if (!removed_.second.is_frequent() && has_paused(now)) start_save();
+  if (removed_.second.is_in_saves()) ++changes_;
   for (const std::string& each : paths) {
     File& file = files_[each];
     open_.erase(each);
@@ -181,6 +209,7 @@ void SaveHistory::renamed_to(const std::string& path, Moment now, bool is_from_r
     temporary_.insert(source);
     files_.erase(source);
     files_.erase(files_.lower_bound(source + '/'), files_.lower_bound(source + char{'/' + 1}));
+    member_kinds_.erase(kind_of_path(source));
     if (!members_.empty() && members_.back() == source) members_.pop_back();
     if (was.last.order == order_) --order_;
   }
@@ -197,7 +226,7 @@ std::set<std::string> SaveHistory::closed_between(Moment from, Moment to, Moment
   std::set<std::string> paths;
   for (const auto& [path, file] : files_)
     if (file.last.exists && !file.is_directory && !file.is_open && file.written_at >= from &&
-        file.written_at <= to && file.began_at <= begun_by)
+        file.written_at <= to && file.began_at <= begun_by && file.closed_after == changes_)
       paths.insert(path);
   return paths;
 }
@@ -246,9 +275,6 @@ const char* SaveHistory::find_shortfall(std::uint64_t number, const Summary& sav
                                         const Summary& before) const {
   const Summary::Amount has = total(save);
   const Summary::Amount had = total(before);
-  // A job that writes a file for each item, such as a frame, has no fixed number of them.
-  constexpr std::uint64_t max_shards = 16;
-  if (before.kinds.size() == 1 && had.files > max_shards) return nullptr;
   // The first save often follows settings, which are not written again.
   const bool ends_alike =
       has.files > 0 && save.last_kind == before.last_kind &&

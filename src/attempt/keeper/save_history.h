@@ -41,7 +41,8 @@ class SaveHistory {
 
   std::size_t size() const { return files_.size(); }
   bool is_log(const std::string& path) const;
-  /// The files that were last closed between `from` and `to`, and begun by `begun_by`.
+  /// The files that were closed between `from` and `to`, begun by `begun_by`, and followed by no
+  /// other change to a save.
   std::set<std::string> closed_between(Moment from, Moment to, Moment begun_by) const;
   /// `open` has the files that were open when their writer was killed.
   Verdict judge(const std::set<std::string>& open) const;
@@ -63,7 +64,8 @@ class SaveHistory {
     int quick_writes = 0;  ///< in a row, each within a pause of the one before
     bool is_open = false, is_renamed = false, is_directory = false;
     bool is_log = false;
-    bool is_solo = false;  ///< it was written twice with no other file in between
+    std::uint64_t closed_after = 0;  ///< so many of all changes
+    bool is_solo = false;            ///< it was written twice with no other file in between
 
     bool is_frequent() const { return is_solo || quick_writes >= 3; }
     bool is_in_saves() const { return !is_log && !is_frequent(); }
@@ -83,6 +85,7 @@ class SaveHistory {
 
   File& begin(const std::string& path, Moment now, bool is_directory);
   bool has_paused(Moment now);
+  bool is_next_in_series(const std::string& path, Moment now);
   void start_save();
   void note_completed(File& file, Moment now);
   void join_save(const std::string& path, File& file, bool was_in_saves);
@@ -100,13 +103,17 @@ class SaveHistory {
   std::set<std::string> open_;       ///< those that may yet prove to be logs
   std::set<std::string> temporary_;  ///< names from which files were renamed
   std::set<std::string> log_kinds_;
+  std::set<std::string> series_kinds_;
+  std::map<std::string, int> member_kinds_;    ///< of the current save, with their numbers of files
   std::vector<std::string> members_;           ///< of the current save, in order
   std::set<std::string> new_directory_kinds_;  ///< likewise
   /// By the sum of the hashes of its files' kinds, the first save that the job has gone on from.
   std::map<std::size_t, std::uint64_t> known_shapes_;
   std::pair<std::string, File> removed_;
   std::uint64_t save_ = 1;
+  Moment save_began_at_;
   std::uint64_t order_ = 0;
+  std::uint64_t changes_ = 0;  ///< to files of saves
 };
 
 }  // namespace gpl::attempt

@@ -86,11 +86,13 @@ SaveHistory SaveWatch::new_history() const {
       placed_path(directory_, last_save_link).value_or(last_save_link).substr(start_.size());
   return {max_pause_in_save(checkpoint_),
           artifact::read_link(work_.get(), link.c_str()).value_or(""),
-          [this](const std::string& path) -> std::uint64_t {
-            struct stat status = {};
-            ::fstatat(work_.get(), path.c_str(), &status, AT_SYMLINK_NOFOLLOW);
-            return S_ISREG(status.st_mode) ? static_cast<std::uint64_t>(status.st_size) : 0;
-          }};
+          [this](const std::string& path) { return size_of(path); }};
+}
+
+std::uint64_t SaveWatch::size_of(const std::string& path) const {
+  struct stat status = {};
+  ::fstatat(work_.get(), path.c_str(), &status, AT_SYMLINK_NOFOLLOW);
+  return S_ISREG(status.st_mode) ? static_cast<std::uint64_t>(status.st_size) : 0;
 }
 
 SaveWatch::~SaveWatch() {
@@ -118,9 +120,11 @@ SaveHistory::Change SaveWatch::compare_end(const std::string& path) {
       posix::open_job_path(work_.get(), path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
   if (!file.valid()) return {};
   const auto bytes_before = [&](std::uint64_t end) {
-    std::string bytes(std::min<std::uint64_t>(end, 64), '\0');
-    (void)!::pread(file.get(), bytes.data(), bytes.size(), static_cast<off_t>(end - bytes.size()));
-    return bytes;
+    const std::size_t part = std::min<std::uint64_t>(end, 4096);
+    std::string bytes(2 * part, '\0');
+    (void)!::pread(file.get(), bytes.data(), part, 0);
+    (void)!::pread(file.get(), bytes.data() + part, part, static_cast<off_t>(end - part));
+    return std::hash<std::string>()(bytes);
   };
   const auto size = static_cast<std::uint64_t>(status.st_size);
   const auto [old_size, old_end] = std::exchange(ends_[path], {size, bytes_before(size)});
@@ -211,6 +215,10 @@ void SaveWatch::forget_below(const std::string& path) {
 
 void SaveWatch::note_write(const std::string& path) {
   const bool is_new = history_->modified(path, loop_.now());
+  // A file that was truncated may end up with its old content as a prefix.
+  if (const auto seen = ends_.find(path);
+      is_new && seen != ends_.end() && size_of(path) < seen->second.first)
+    seen->second.first = UINT64_MAX;
   if (!history_->is_log(path)) writers_.note_write(work_.get(), path, is_new, loop_.now());
 }
 
@@ -219,7 +227,7 @@ void SaveWatch::take(const posix::FileEvent& event) {
   const std::string path = directories_.at(event.watch) + event.name;
   if (!is_relevant(path, event.is_directory)) return;
   const Moment now = loop_.now();
-  if (!history_->is_log(path)) written_at_ = now;
+  written_at_ = now;
   if (!is_complete_) return;
   switch (event.kind) {
     case Kind::created:

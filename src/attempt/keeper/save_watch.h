@@ -44,7 +44,7 @@ class SaveWatch {
   SaveWatch(const SaveWatch&) = delete;
   SaveWatch& operator=(const SaveWatch&) = delete;
 
-  /// When the job last wrote to its checkpoint, other than to a log. Unset without file events.
+  /// When the job last wrote to its checkpoint. Unset without file events.
   std::optional<Moment> written_at() const { return written_at_; }
   /// Once no process is left: what the checkpoint must leave out. A command that was
   /// stopped `has_failed` even if it `exited_with_0`.
@@ -56,6 +56,7 @@ class SaveWatch {
   // The paths of these methods are relative to `start_`.
   std::string stored(const std::string& path) const;
   bool is_relevant(const std::string& path, bool is_directory) const;
+  std::uint64_t size_of(const std::string& path) const;
   SaveHistory new_history() const;
   SaveHistory::Change compare_end(const std::string& path);
   SaveHistory::Verdict judge(const std::set<std::string>& open);
@@ -81,8 +82,8 @@ class SaveWatch {
   std::map<int, std::string> directories_;  ///< by watch; each is "" or ends with a slash
   std::optional<SaveHistory> history_;
   SaveWriters writers_;
-  /// The size and the last bytes of files, as last seen.
-  std::map<std::string, std::pair<std::uint64_t, std::string>> ends_;
+  /// The size of each file as last seen, and a hash of its first and last bytes.
+  std::map<std::string, std::pair<std::uint64_t, std::size_t>> ends_;
   std::uint32_t move_cookie_ = 0;  ///< of the last removal
   std::optional<Moment> written_at_;
   std::optional<Moment> in_doubt_since_;

@@ -172,14 +172,14 @@ void add_description(const wire::JobSummary& summary, Lines& lines) {
   lines.add("out", printable(joined(outputs, ", ")));
   if (job.spec.time_limit) lines.add("time limit", format_duration(*job.spec.time_limit));
   if (const StopOptions* stop = job.spec.stop->get()) {
-    if (*stop->stall_limit) lines.add("stall limit", format_duration(**stop->stall_limit));
+    if (*stop->stall_limit) lines.add("stall", format_duration(**stop->stall_limit));
     if (stop->grace) lines.add("grace", format_duration(*stop->grace));
     if (stop->signal != 0)
       lines.add("signal", signal_words(stop->signal) + ", " + format_duration(stop->lead) +
                               " before SIGTERM");
   }
   if (job.checkpoint)
-    lines.add("resume args", printable(shell_words(*job.checkpoint->resume_arguments)));
+    lines.add("resume", printable(shell_words(*job.checkpoint->resume_arguments)));
   if (job.retries > 0) lines.add("retries", std::to_string(job.retries));
   if (*job.gpu_idle_limit) lines.add("idle limit", format_duration(**job.gpu_idle_limit));
   if (*job.preemptible) lines.add("kind", "preemptible");
@@ -355,8 +355,8 @@ std::string explanation_words(const Explanation& explanation, std::optional<std:
 std::string loss_advice(OnLoss policy) {
   switch (policy) {
     case OnLoss::wait:
-      return "once none of its processes is running, use 'gpl rerun' to run it again. Next time, "
-             "pass --on-loss restart";
+      return "once none of its processes is running, use 'gpl rerun' to run it again, with "
+             "--resume if it has a checkpoint. Next time, pass --on-loss restart";
     case OnLoss::restart:
       return "it was not restarted, because its processes may still be running";
     case OnLoss::retry:

@@ -234,7 +234,7 @@ class GiveUpAnswer : public AnsweringWith<PeersContext> {
   void refuse_unled(const std::string& more) {
     refuse(Error{Code::busy,
                  "cannot remove a peer while the cluster has no leader. Start more of the voters. "
-                 "If they are permanently lost, run 'gpl peers recover'" +
+                 "If they are permanently lost, run 'gpl peers recover' on a remaining server" +
                      more});
   }
 

@@ -275,7 +275,8 @@ class CheckpointSnapshot {
       std::vector<artifact::Entry> entries = before.entries;
       std::erase_if(entries, [&](const artifact::Entry& entry) {
         return entry.type != artifact::EntryType::directory &&
-               logs.contains(entry.path) != takes_logs;
+               (logs.contains(entry.path) != takes_logs ||
+                writers.postponed().contains(entry.path));
       });
       const auto taken = snapshot(std::move(entries), takes_logs ? "logs" : "directory");
       if (!taken.ok()) return taken.error();

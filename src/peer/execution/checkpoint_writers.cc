@@ -126,6 +126,13 @@ bool CheckpointWriters::is_saving(const std::vector<artifact::Entry>& files) {
   const std::set<std::string> open = open_for_writing(work_, files, order_);
   for (const artifact::Entry& file : files) {
     if (!open.contains(file.path)) continue;
+    // A job that writes a file for each item always has one open.
+    if (order_.disturbances >= 2 * max_waits_for_writers && saved_version(file.path) == nullptr &&
+        file.size_bytes <= max_quick_save_bytes &&
+        (*order_.written)[file.path] <= max_waits_for_writers) {
+      postponed_.insert(file.path);
+      continue;
+    }
     written_.insert(file.path);
     if (!is_log(file.path)) wait_for(file.path, file.size_bytes);
   }
@@ -142,7 +149,8 @@ bool CheckpointWriters::has_interfered(const std::vector<artifact::Entry>& befor
   for (const artifact::Entry& was : before) {
     const auto is = std::ranges::lower_bound(after, was.path, {}, &artifact::Entry::path);
     const bool is_gone = is == after.end() || is->path != was.path;
-    if (!is_gone && was.type == artifact::EntryType::directory) continue;
+    if (postponed_.contains(was.path) || (!is_gone && was.type == artifact::EntryType::directory))
+      continue;
     if (!is_gone && is->inode == was.inode && is->size_bytes > was.size_bytes) {
       written_.insert(was.path);
     } else if (is_gone || is->inode != was.inode || is->ctime_ns != was.ctime_ns) {

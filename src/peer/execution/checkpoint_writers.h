@@ -28,6 +28,8 @@ class CheckpointWriters {
   bool is_log(const std::string& path, bool is_thorough = false) const;
   std::set<std::string> find_logs(const std::vector<artifact::Entry>& files) const;
   bool has_grown(const std::string& path) const;
+  /// New files that are still open, and are left to the next checkpoint.
+  const std::set<std::string>& postponed() const { return postponed_; }
   /// The files that were open or growing.
   const std::set<std::string>& written() const { return written_; }
 
@@ -43,6 +45,7 @@ class CheckpointWriters {
   const StagedFiles& staged_;
   const artifact::Manifest& before_;
   std::set<std::string> written_;
+  std::set<std::string> postponed_;
   std::set<std::string> awaited_;
   bool is_disturbed_ = false;
 };

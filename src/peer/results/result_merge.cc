@@ -161,6 +161,11 @@ class ResultMerger {
       return static_cast<void>(merged_.removed.emplace(file.task, file.path));
     listed_attempts_.insert(file.attempt);
     const auto& checkpoint = query_.job.description->checkpoint;
+    // The deletion may belong to a save that was dropped.
+    if (checkpoint && artifact::covers(*checkpoint, file.path) &&
+        query_.job.checkpoint_of(file.task) != nullptr &&
+        query_.state.outcome_of(query_.job.id, file.task) != Outcome{Exited{0}})
+      return;
     if (checkpoint) {
       Fence& remover = removers_[{file.task, file.path}];
       remover = std::max(remover, file.attempt);
