@@ -190,7 +190,7 @@ def test_follow_deletes_only_its_own_copies_of_deleted_files(node):
 
 
 def test_follow_takes_the_files_of_a_retry_and_warns_of_a_restarted_log(node):
-    job = Job(node, "--retries", "1", "--checkpoint", "ckpt",
+    job = Job(node, "--retries", "1", "--checkpoint", "ckp?",
               last="[ -e ckpt/log.csv ] || { echo 1 > ckpt/log.csv; exit 1; }; "
                    "echo 2 | tee -a log.csv ckpt/log.csv model")
     job.do("mkdir -p ckpt; echo first | tee log.csv model")

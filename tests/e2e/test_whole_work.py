@@ -98,6 +98,7 @@ def test_the_whole_directory_includes_the_work_of_the_job_that_was_resumed(node)
 def test_both_versions_of_an_output_that_started_again_are_kept(node):
     job = node.submit("--checkpoint", "ck", "--retries", "1", "--out", "rows.txt",
                       *shell("mkdir -p ck; echo $GPL_ATTEMPT | tee ck/n > rows.txt; [ $GPL_ATTEMPT = 2 ]"))
+    ok(node, "wait", job)
     ok(node, "get", job, "rows.txt")
     ok(node, "get", job, "gpl-earlier")
     assert list(contents(node,

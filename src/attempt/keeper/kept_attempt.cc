@@ -483,8 +483,11 @@ bool KeptAttempt::take_rest(Moment now) {
 void KeptAttempt::record_unfinished_save() {
   const std::unique_ptr<SaveWatch> watch = std::move(save_watch_);
   if (std::holds_alternative<Lost>(outcome()) && !is_given_up_) return;
+  std::optional<Interruption> cause = interruption();
+  // A job saves before it asks to be requeued, and may then kill itself.
+  if (cause && !cause->stopping_since && requests_requeue(outcome())) cause.reset();
   const InterruptedSave save =
-      watch->finish(outcome() != Outcome{Exited{0}}, usage().wait_status == 0, interruption());
+      watch->finish(outcome() != Outcome{Exited{0}}, usage().wait_status == 0, cause);
   if (save.paths.empty() && save.logs.empty()) return;
   Status recorded = folder().write_interrupted(save);
   if (!recorded.ok() && site().wants_last_room) {
