@@ -12,7 +12,7 @@ namespace gpl::attempt {
 namespace {
 
 constexpr std::uint64_t small_file_bytes = std::uint64_t{1} << 20U;
-constexpr const char* digits = "0123456789";
+constexpr const char* decimal_digits = "0123456789";
 constexpr const char* was_open = "was still open";
 constexpr const char* has_fewer_files = "is in a save with fewer files than the one before";
 constexpr const char* has_fewer_bytes = "is in a save that is much smaller than the one before";
@@ -24,7 +24,7 @@ std::string kind_of_path(std::string_view path) {
 }
 
 bool is_numbered(std::string_view path) {
-  return path.substr(path.rfind('/') + 1).find_first_of(digits) != path.npos;
+  return path.substr(path.rfind('/') + 1).find_first_of(decimal_digits) != path.npos;
 }
 
 /// A counter or a name may well become shorter.
@@ -68,8 +68,9 @@ bool SaveHistory::is_next_in_series(const std::string& path, Moment now) {
   constexpr int max_shards = 16;
   const std::string kind = kind_of_path(path);
   const std::string_view name = std::string_view(path).substr(path.rfind('/') + 1);
-  const std::size_t digits_end = name.find_first_not_of(digits, name.find_first_of(digits));
-  if (!is_numbered(name) || name.find_first_of(digits, digits_end) != name.npos ||
+  const std::size_t digits_end =
+      name.find_first_not_of(decimal_digits, name.find_first_of(decimal_digits));
+  if (!is_numbered(name) || name.find_first_of(decimal_digits, digits_end) != name.npos ||
       !member_kinds_.contains(kind) || members_.empty())
     return false;
   const std::int64_t pauses = (now - save_began_at_).count_ms / max_pause_.count_ms;
