@@ -42,8 +42,8 @@ Output files, checkpoints, values of spawned calls and edits of sessions move to
 queue if nobody has downloaded them and no other reachable peer has them. This includes the
 cluster's last machine. Each job becomes an ended job there, with all that this machine has of
 the affected tasks. It keeps its number, unless the private queue has passed that number.
-The command names the jobs, and *gpl-history*(1) lists them. Logs and sources are not kept, so
-these jobs cannot be rerun.
+The command names the jobs, and *gpl status --local --all* lists them. Logs and sources are not
+kept, so these jobs cannot be rerun.
 
 *gpl get L3* and *gpl ls L3* read such a job. If the files of an array's tasks
 conflict, each task gets the directory _JOB_._TASK_. In Python,

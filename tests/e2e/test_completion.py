@@ -65,7 +65,7 @@ def test_bash_offers_no_command_that_is_not_for_people(place):
 
 
 def test_bash_offers_the_options_of_run(place):
-    assert offered_by_bash(place, "gpl", "run", "--st") == {"--stdin", "--stage", "--start-timeout"}
+    assert offered_by_bash(place, "gpl", "run", "--st") == {"--stdin", "--stage", "--start-timeout", "--stall-limit"}
 
 
 def test_bash_offers_no_option_of_a_later_version(place):

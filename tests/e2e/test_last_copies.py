@@ -176,7 +176,9 @@ def test_unread_spawned_values_are_kept(cluster):
     script(with_package(node.place), DO, """
         assert do.remote("1") == 1 and do.spawn("2").result() == 2
         for text in ("3", "b'x' * 3_000_000", "1 / 0"): do.spawn(text).wait()""")
-    assert "job 3 as L3" in leave(node)
+    said = leave(node)
+    assert "job 3 as L3" in said and "List them with 'gpl status --local --all'" in said
+    assert [job["job"] for job in node.status("--local", "--all")["jobs"]] == [3, 4, 5]
     script(node.place, "", """
         def read(run): return gpulayer.job(run).result(trust=True)
         assert read("L3") == 3 and read("L4") == b"x" * 3_000_000

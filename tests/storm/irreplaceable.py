@@ -1,7 +1,6 @@
 """The workloads that check that the only copy of a result survives gpl leave, bursts of calls and gpl get --follow."""
 import contextlib
 import dataclasses
-import json
 import shutil
 import threading
 import time
@@ -78,7 +77,7 @@ def leave_unmovable_file(round, host):
 
 def collect_local_runs(lab, host):
     """Downloads what gpl leave has kept on a machine, before that machine is replaced."""
-    for run in json.loads(lab.insist(host, "history", "--json").output)["jobs"]:
+    for run in lab.status(host, "--local", "--all")["jobs"]:
         name, target = f"L{run['job']}", lab.kept_by_leave(run["name"])
         target.mkdir(parents=True, exist_ok=True)
         if run["name"].endswith("value"):

@@ -99,8 +99,8 @@ void report_kept(KeptJobs jobs, bool is_system_worker, const client::Voice& voic
   const std::string program = is_system_worker ? "sudo -u gpl gpl" : "gpl";
   voice.complain(
       "kept the results that no other machine could take in the private queue: " + in_words(names) +
-      ". List them with '" + program + " history', and download one with '" + program + " get " +
-      id_of(jobs.front()) + "'");
+      ". List them with '" + program + " status --local --all', and download one with '" + program +
+      " get " + id_of(jobs.front()) + "'");
   if (const auto call = std::ranges::find_if(jobs, &wire::HandingOver::Kept::has_value);
       call != jobs.end())
     voice.say("read the value of a spawned call with gpulayer.job('" + id_of(*call) +
