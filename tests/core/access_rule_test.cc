@@ -177,7 +177,7 @@ TEST_CASE("short tasks are not batched past the start of a rule") {
   run_batch();
   run_batch();
   REQUIRE(run_batch() > 1);
-  lab.reserve(lab.rule({}, 20));
+  lab.reserve(lab.rule({}, 40));
   CHECK(run_batch() == 1);
 }
 

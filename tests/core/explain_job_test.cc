@@ -122,8 +122,8 @@ TEST_CASE("an estimate allows for a requested grace period, and for one that is 
   const JobId second = scene.submit(job);
   scene.now_ms += 103'000;
   const auto starts = estimate_starts(scene.state, scene.now());
-  CHECK((starts.at(first).at == scene.now() + seconds(7)));
-  CHECK((starts.at(second).at == scene.now() + seconds(167)));
+  CHECK((starts.at(first).at == scene.now() + seconds(27)));
+  CHECK((starts.at(second).at == scene.now() + seconds(187)));
 }
 
 TEST_CASE("one waiting job is estimated to start in the pause before each retry") {
