@@ -111,7 +111,8 @@ def test_a_failed_save_appears_in_the_output_of_the_job(start):
 def test_the_copies_of_a_checkpoint_leave_the_job_its_room(start):
     [node] = start(1)
     done = node("run", "--checkpoint", "ck", "--checkpoint-every", "1s", "--out", "", "--", "sh", "-c",
-                "mkdir ck; for n in 1 2 3 4; do head -c 22M /dev/urandom > new && mv new ck/model || exit; sleep 3; done")
+                "mkdir ck; for n in 1 2 3 4; do head -c 22M /dev/urandom > new && mv new ck/model || exit;"
+                "sleep 3; done")
     assert done.returncode == 0 and b"cannot save" not in done.stderr, done.stderr.decode()
 
 

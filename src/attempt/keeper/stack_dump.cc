@@ -4,6 +4,7 @@
 #include <string>
 
 #include "gpl/posix/descendants.h"
+#include "gpl/posix/process_activity.h"
 
 namespace gpl::attempt {
 
@@ -12,8 +13,8 @@ Launch stack_dump_launch(Launch job, pid_t first_process) {
   // processes, so only the executable shows which ones are Python.
   constexpr const char* script = R"sh(PATH=$PATH:$1; shift; status=1
 command -v py-spy >/dev/null || exit 1
-for pid; do
-  exe=$(readlink "/proc/$pid/exe")
+for process; do
+  pid=${process%%:*} exe=$(readlink "${process#*:}")
   case ${exe##*/} in python*) py-spy dump --nonblocking --pid "$pid" 2>&1 && status=0;; esac
 done
 exit $status)sh";
@@ -21,7 +22,7 @@ exit $status)sh";
   job.command.argv = {"/bin/sh", "-c", script, "sh", own_path != nullptr ? own_path : "/usr/bin"};
   if (const std::optional<pid_t> guard = posix::parent_of(first_process))
     for (const pid_t pid : posix::descendants(false, *guard))
-      job.command.argv.push_back(std::to_string(pid));
+      job.command.argv.push_back(std::to_string(pid) + ":" + posix::executable_link_of(pid));
   // From a user namespace of its own, py-spy could not read the job's memory.
   job.project = {};
   if (!job.space) job.command.view = 0;

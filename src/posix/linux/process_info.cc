@@ -12,6 +12,7 @@
 #include "gpl/core/text.h"
 #include "gpl/posix/descendants.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/process_activity.h"
 #include "gpl/posix/process_usage.h"
 #include "posix/linux/procfs.h"
 
@@ -115,6 +116,12 @@ OpenFiles open_files_of(pid_t pid, std::size_t max_descriptors, const std::strin
 std::uint64_t bytes_written_by(pid_t pid) {
   return parse_counter(read_proc(pid, "io"), "wchar:").value_or(0);
 }
+
+std::uint64_t bytes_stored_by(pid_t pid) {
+  return parse_counter(read_proc(pid, "io"), "write_bytes:").value_or(0);
+}
+
+std::string executable_link_of(pid_t pid) { return proc_path(pid, "exe"); }
 
 std::uint64_t mapped_file_bytes(pid_t pid) {
   return parse_counter(read_proc(pid, "status"), "RssFile:").value_or(0) * 1024;

@@ -8,6 +8,7 @@
 #include "gpl/posix/mount_namespace.h"
 #include "gpl/posix/open_watch.h"
 #include "gpl/posix/privileges.h"
+#include "gpl/posix/process_activity.h"
 #include "gpl/posix/process_info.h"
 #include "gpl/posix/process_usage.h"
 #include "gpl/posix/write_notices.h"
@@ -58,6 +59,8 @@ JobCgroup::~JobCgroup() = default;
 std::optional<LimitExceeded> JobCgroup::exceeded() const { return std::nullopt; }
 
 std::vector<pid_t> descendants_holding(int, const std::string&, pid_t) { return {}; }
+std::uint64_t bytes_stored_by(pid_t) { return 0; }
+std::string executable_link_of(pid_t) { return ""; }
 Fd watch_exit(pid_t) { return {}; }
 std::optional<bool> has_died_of_signal(int) { return std::nullopt; }
 std::optional<bool> is_open_for_writing(int, const std::string&) { return std::nullopt; }

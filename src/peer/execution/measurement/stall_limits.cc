@@ -13,6 +13,7 @@
 #include "gpl/posix/clock.h"
 #include "gpl/posix/descendants.h"
 #include "gpl/posix/file.h"
+#include "gpl/posix/process_activity.h"
 
 namespace gpl::peer {
 namespace {
@@ -38,18 +39,10 @@ bool has_job_text(const std::string& path, std::uint64_t offset) {
 /// The bytes that the attempt's processes have written to files anywhere. Unlike wchar, this
 /// leaves out pipes and sockets, which heartbeat threads write to while a job hangs.
 std::uint64_t bytes_written_beside(pid_t first_process) {
-  constexpr std::string_view key = "write_bytes: ";
   const std::optional<pid_t> guard = posix::parent_of(first_process);
   if (!guard) return 0;
   std::uint64_t total = 0;
-  for (const pid_t pid : posix::descendants(false, *guard)) {
-    const std::string text =
-        posix::read_file_at(AT_FDCWD, "/proc/" + std::to_string(pid) + "/io", max_stall_read_bytes)
-            .value_or("");
-    for (const std::string_view line : split(text, '\n'))
-      if (line.starts_with(key))
-        total += number_in<std::uint64_t>(line.substr(key.size())).value_or(0);
-  }
+  for (const pid_t pid : posix::descendants(false, *guard)) total += posix::bytes_stored_by(pid);
   return total;
 }
 
