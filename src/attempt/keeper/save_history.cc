@@ -184,13 +184,14 @@ void SaveHistory::closed(const std::string& path, Moment now, Change change) {
 void SaveHistory::made_directory(const std::string& path, Moment now) { begin(path, now, true); }
 
 void SaveHistory::removed(const std::string& path, Moment now) {
-  removed_ = {path, files_[path]};
+  removed_path_ = path;
+  removed_ = files_[path];
   std::vector<std::string> paths = {path};
   for (auto at = files_.lower_bound(path + '/');
        at != files_.end() && is_at_or_below(at->first, path); ++at)
     if (at->second.last.exists) paths.push_back(at->first);
-  if (!removed_.second.is_frequent() && has_paused(now)) start_save();
-  if (removed_.second.is_in_saves()) ++changes_;
+  if (!removed_.is_frequent() && has_paused(now)) start_save();
+  if (removed_.is_in_saves()) ++changes_;
   for (const std::string& each : paths) {
     File& file = files_[each];
     open_.erase(each);
@@ -202,7 +203,8 @@ void SaveHistory::removed(const std::string& path, Moment now) {
 }
 
 void SaveHistory::renamed_to(const std::string& path, Moment now, bool is_from_removed) {
-  const auto [source, was] = is_from_removed ? removed_ : decltype(removed_)();
+  const std::string& source = removed_path_;
+  const File was = is_from_removed ? removed_ : File();
   const bool is_temporary = was.last.save == save_ && was.before.save == 0;
   if (is_temporary) {
     constexpr std::size_t max_names = 1000;

@@ -109,7 +109,8 @@ class SaveHistory {
   std::set<std::string> new_directory_kinds_;  ///< likewise
   /// By the sum of the hashes of its files' kinds, the first save that the job has gone on from.
   std::map<std::size_t, std::uint64_t> known_shapes_;
-  std::pair<std::string, File> removed_;
+  std::string removed_path_;
+  File removed_;  ///< as it was before that removal
   std::uint64_t save_ = 1;
   Moment save_began_at_;
   std::uint64_t order_ = 0;

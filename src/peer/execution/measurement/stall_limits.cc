@@ -28,7 +28,7 @@ std::uint64_t stream_bytes(const std::string& path) {
 /// Whether standard error has gained more than gpl's own messages since `offset`.
 bool has_job_text(const std::string& path, std::uint64_t offset) {
   const posix::Fd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  if (::lseek(file.get(), static_cast<off_t>(offset), SEEK_SET) < 0) return true;
+  if (!file.valid() || ::lseek(file.get(), static_cast<off_t>(offset), SEEK_SET) < 0) return true;
   const std::optional<std::string> text = posix::read_bytes(file.get(), max_stall_read_bytes);
   return !text || text->size() >= max_stall_read_bytes || !text->ends_with('\n') ||
          std::ranges::any_of(split(*text, '\n'), [](std::string_view line) {
