@@ -77,6 +77,8 @@ def leave_unmovable_file(round, host):
 
 def collect_local_runs(lab, host):
     """Downloads what gpl leave has kept on a machine, before that machine is replaced."""
+    if host.run("status", "--local").returncode != 0:
+        return  # It has no private queue. check_item reports any result that is missing.
     for run in lab.status(host, "--local", "--all")["jobs"]:
         name, target = f"L{run['job']}", lab.kept_by_leave(run["name"])
         target.mkdir(parents=True, exist_ok=True)
