@@ -134,7 +134,7 @@ def test_fish_takes_the_script(gpl):
 
 @pytest.mark.parametrize("line, offered", [
     ("gpl ", COMMANDS),
-    ("gpl run --st", {"--stdin", "--stage", "--start-timeout"}),
+    ("gpl run --st", {"--stdin", "--stage", "--start-timeout", "--stall-limit"}),
     ("gpl worker --sys", set()),
     ("gpl peers ", {"add", "drain", "resume", "reserve", "unreserve", "forget", "recover"}),
     ("gpl run --stage no", {"notes.txt"}),
