@@ -64,7 +64,7 @@ class SaveHistory {
     int quick_writes = 0;  ///< in a row, each within a pause of the one before
     bool is_open = false, is_renamed = false, is_directory = false;
     bool is_log = false;
-    std::uint64_t closed_after = 0;  ///< so many of all changes
+    std::uint64_t closed_after = 0;  ///< the value of `changes_` when it was closed
     bool is_solo = false;            ///< it was written twice with no other file in between
 
     bool is_frequent() const { return is_solo || quick_writes >= 3; }

@@ -28,7 +28,7 @@ namespace {
 
 constexpr std::size_t max_watched_directories = 1024;
 constexpr std::size_t max_watched_files = 100'000;
-/// The ends of so many staged files are read in advance, to recognize the first append to a log.
+/// Limits the staged files whose ends are read in advance, to recognize the first append to a log.
 constexpr std::size_t max_staged_ends = 256;
 /// A file that is closed this close to the death of the command was closed by that death.
 constexpr Duration death_window = milliseconds(100);
