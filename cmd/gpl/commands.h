@@ -79,6 +79,7 @@ struct Command {
   int no_peer = 125;            ///< exit code when none can be asked
   int no_job = 1;               ///< when there is none as the words say
   client::QueueUse queue = client::QueueUse::if_present;
+  bool takes_sweeps = false;  ///< see JobScope::whole_sweep
 };
 
 /// The forced command of the key of a link through ssh. Returns the exit code.

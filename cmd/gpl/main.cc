@@ -175,6 +175,8 @@ client::JobScope scope_of(const Command& command, const ParsedOptions& options) 
   scope.everyone = options.has("everyone");
   scope.active = command.needs == Needs::active_jobs;
   scope.details = command.needs == Needs::job || command.needs == Needs::jobs;
+  scope.has_earlier_runs = &command == &cancel_command;
+  scope.whole_sweep = command.takes_sweeps || scope.has_earlier_runs;
   return scope;
 }
 

@@ -72,6 +72,9 @@ struct JobScope {
   bool records = false;  ///< with `details`: also packages and GPUs, for provenance.h
   /// For destructive commands: a name that several ended jobs share does not mean the newest.
   bool needs_unique_name = false;
+  /// A name means the newest run of each point of its sweep. See sweep.h.
+  bool whole_sweep = false;
+  bool has_earlier_runs = false;  ///< with `whole_sweep`: it means all of the sweep's jobs
 };
 
 /// The questions for a selector. A number names a job whosever it is.

@@ -50,6 +50,8 @@ struct Cancelled {
   int signal = 0;  ///< that ended it; 0: it ended by itself when told to, or never ran
   /// The attempt's own request. It is never part of a task's final outcome.
   Added<RequeueRequest> requeue = {};
+  /// The owner removed this point from a grid, or its `:each` counterpart. Only the state sets it.
+  Added<bool> is_pruned = {};
   friend bool operator==(const Cancelled&, const Cancelled&) = default;
 };
 /// The command never ran.
@@ -79,6 +81,10 @@ using Outcome = std::variant<Exited, Signalled, TimedOut, Cancelled, FailedToSta
 std::string_view name_of(const Outcome& outcome);
 /// What it is when a person ended it: Cancelled, by the signal that the outcome tells of.
 Cancelled cancelled_by(const Outcome& outcome);
+inline bool is_pruned(const Outcome& outcome) {
+  const auto* stopped = std::get_if<Cancelled>(&outcome);
+  return stopped != nullptr && *stopped->is_pruned;
+}
 inline RequeueRequest requeue_request_of(const Outcome& outcome) {
   const auto* stopped = std::get_if<Cancelled>(&outcome);
   return stopped != nullptr ? *stopped->requeue : RequeueRequest::none;

@@ -177,7 +177,14 @@ struct JobRecord {
   Added<Boxed<JobOversight>> oversight = {};
   Added<JobRules> rules = {};
   Added<std::uint64_t> import_offset = {};  ///< is added to the assignments of a command::Import
+  Added<std::vector<TaskRange>> pruned =
+      {};                                  ///< they get Cancelled::is_pruned if they are cancelled
+  Added<std::uint64_t> pruned_count = {};  ///< those of `failed_count` that did
 
+  /// Whether the job fails by its tasks so far. Pruned tasks count only if no other task succeeds.
+  bool has_failed() const {
+    return failed_count > *pruned_count || (has_ended() && failed_count == ended_count);
+  }
   /// Without rows, the state cannot say who holds the results of an ephemeral worker.
   bool may_run_on_ephemeral() const { return !rules->has_no_rows; }
   /// Requires a service.

@@ -116,7 +116,8 @@ struct Cancel {
   std::optional<TaskRange> tasks;
   Instant at;
   Added<Actor> by = {};
-  Added<bool> kills = {};  ///< tasks that were already cancelled lose their grace period
+  Added<bool> kills = {};   ///< tasks that were already cancelled lose their grace period
+  Added<bool> prunes = {};  ///< the owner has named tasks of a grid: see Cancelled::is_pruned
   friend bool operator==(const Cancel&, const Cancel&) = default;
 };
 /// Nothing more of the job is placed until it is released.

@@ -146,6 +146,7 @@ struct JobDescription {  // NOLINT(clang-analyzer-optin.performance.Padding): in
   Added<LineUse> line_use = {};        ///< requires `has_lines`
   Added<JobId> continues = {};         ///< the array of which this job repeats some tasks
   Added<CallerSite> caller_site = {};  ///< set by the peer that admits the job
+  Added<JobId> sweep = {};             ///< the first job of the sweep that this one continues
   friend bool operator==(const JobDescription&, const JobDescription&) = default;
 };
 

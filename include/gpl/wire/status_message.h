@@ -108,7 +108,13 @@ struct JobSummary {
   Added<Boxed<RunRecord>> record = {};   ///< only together with `description`
   Added<std::string> save_failure = {};  ///< why the last checkpoint was not saved
   Added<Boxed<JobOversight>> oversight = {};
+  Added<JobId> sweep = {};           ///< as in JobDescription
+  Added<std::uint64_t> pruned = {};  ///< those of `cancelled` with Cancelled::is_pruned
 };
+/// The first job of the job's sweep, which may be the job itself.
+inline JobId sweep_of(const JobSummary& job) {
+  return job.sweep.is_default() ? job.id : *job.sweep;
+}
 struct JobList {
   std::vector<JobSummary> jobs;
   bool last = true;  ///< else another one follows

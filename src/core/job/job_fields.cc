@@ -138,7 +138,8 @@ using DescriptionFields = FieldTable<
     Field<&JobDescription::parent_task, rerun>,
     Field<&JobDescription::line_use, history, session, rerun>,
     Field<&JobDescription::continues, rerun>,
-    Field<&JobDescription::caller_site>>;
+    Field<&JobDescription::caller_site>,
+    Field<&JobDescription::sweep, history>>;
 // clang-format on
 
 static_assert(SpecFields::size == member_count<JobSpec>, "add a row for the new field");

@@ -643,7 +643,7 @@ bool operator==(const JobRecord& a, const JobRecord& b) {
                     job.service, job.awaited_services, job.failure_history, job.earlier_attempts,
                     job.input_copies, job.full_peers, job.builds, job.setups, job.packages,
                     job.import_offset, job.is_awaited, job.is_deferred, job.task_gangs,
-                    job.program_builds, job.oversight, job.rules);
+                    job.program_builds, job.oversight, job.rules, job.pruned, job.pruned_count);
   };
   if (fields(a) != fields(b)) return false;
   if (a.description == nullptr || b.description == nullptr) return a.description == b.description;
