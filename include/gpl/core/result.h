@@ -17,7 +17,9 @@ enum class Code {
   denied,
   too_large,
   busy,
-  io,  ///< the operating system said no
+  io,           ///< the operating system said no
+  unreachable,  ///< a client has found no peer, or has lost it
+  timeout,
 };
 
 /// A failure, with a message for a person: what failed, on what, why, and what to do.
