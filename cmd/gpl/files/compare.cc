@@ -144,7 +144,7 @@ int print_comparison(Call& call) {
   if (!table.problems.empty() && options.has("sort"))
     call.voice.complain("the first row may not be the best run");
   const bool has_metrics = std::ranges::any_of(
-      table.runs, [](const client::ComparedRun& run) { return !run.row.metrics.records.empty(); });
+      table.runs, [](const client::ComparedRun& run) { return !run.row.metrics.values.empty(); });
   if (!has_metrics && !table.runs.empty() && !options.has("quiet") &&
       (options.has("metrics") || (!options.has("json") && !options.has("csv"))))
     suggest_metrics_files(call, selected.value().front());

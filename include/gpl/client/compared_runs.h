@@ -33,7 +33,7 @@ struct ComparedRun {
 class RunCollector {
  public:
   static constexpr std::uint64_t max_runs = 100'000;
-  static constexpr std::uint64_t max_curves = 6;
+  static constexpr std::uint64_t max_curves = 24;
   /// Called once, and must not destroy the collector. Code::denied: a job may not be read.
   /// Code::invalid: the pattern is invalid, or there are too many runs.
   using Done = std::function<void(Result<std::vector<ComparedRun>>)>;

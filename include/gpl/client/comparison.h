@@ -46,5 +46,8 @@ std::string comparison_text(const Comparison& comparison, const ComparisonOption
 /// With `for_terminal`, control characters are escaped.
 std::string comparison_csv(const Comparison& comparison, bool for_terminal);
 Json comparison_json(const Comparison& comparison);
+/// The curves of a run that was collected with points, losses first. Each has a `name`, an `axis`,
+/// and `points` of the form [x, y] with x ascending. A y that is not finite is null.
+Json series_json(const ComparedRun& run);
 
 }  // namespace gpl::client

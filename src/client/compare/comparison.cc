@@ -53,7 +53,7 @@ void check_run_metrics(ComparedRun& run, const std::string& pattern, RunMessages
         "gpl does not store the files of a job with --no-stage. Read them in its directory";
   else if (metrics.path.empty())
     report_absence(run, "no output file matches " + pattern, warnings);
-  else if (metrics.records.empty())
+  else if (metrics.values.empty())
     report_absence(run, metrics.path + " has no complete record", warnings);
 }
 
@@ -89,7 +89,7 @@ void sort_runs(Comparison& table, const ComparisonColumn& column, bool is_revers
   }
   for (std::size_t i = 0; i < keys.size(); ++i) {
     wire::TaskMetrics& metrics = table.runs[i].row.metrics;
-    if (keys[i].rank == Rank::missing && !metrics.records.empty())
+    if (keys[i].rank == Rank::missing && !metrics.values.empty())
       report_absence(table.runs[i],
                      metrics.path + " has no value for " + column.key + " at its end", warnings);
     if (keys[i].rank == Rank::text && metrics.problem.empty())

@@ -1,5 +1,6 @@
 // Formats a comparison as CSV and JSON.
 #include <array>
+#include <bit>
 #include <cmath>
 #include <cstdio>
 
@@ -95,6 +96,21 @@ Json comparison_json(const Comparison& comparison) {
           {"problems", comparison.problems},
           {"warnings", comparison.warnings},
           {"runs", list_of(comparison.order, row)}};
+}
+
+Json series_json(const ComparedRun& run) {
+  Json list = Json::array();
+  for (const wire::MetricValue& metric : run.row.metrics.values) {
+    Json points = Json::array();
+    for (std::size_t i = 0; i + 1 < metric.points.size(); i += 2) {
+      const auto y = std::bit_cast<double>(metric.points[i + 1]);
+      points.push_back(Json::array(
+          {std::bit_cast<double>(metric.points[i]), std::isfinite(y) ? Json(y) : Json()}));
+    }
+    if (!points.empty())
+      list.push_back({{"name", metric.name}, {"axis", metric.axis}, {"points", std::move(points)}});
+  }
+  return list;
 }
 
 }  // namespace gpl::client

@@ -36,7 +36,7 @@ bool is_equal_in_all_runs(const Comparison& comparison, const ComparisonColumn& 
   std::vector<std::string_view> cells;
   for (std::size_t run = 0; run < comparison.runs.size(); ++run)
     if (column.kind != ComparisonColumn::Kind::metric ||
-        !comparison.runs[run].row.metrics.records.empty())
+        !comparison.runs[run].row.metrics.values.empty())
       cells.emplace_back(column.cells[run]);
   return cells.size() > 1 &&
          std::ranges::all_of(cells, [&](auto cell) { return cell == cells[0]; });

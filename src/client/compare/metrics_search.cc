@@ -75,10 +75,9 @@ std::vector<std::string> choose_metrics_patterns(std::vector<wire::ResultFile> f
 }
 
 bool has_numeric_metric(const wire::TaskMetrics& metrics) {
-  return !metrics.records.empty() &&
-         std::ranges::any_of(metrics.records.front(), [](const wire::MetricValue& value) {
-           return views::table_number(value.text).has_value();
-         });
+  return std::ranges::any_of(metrics.values, [](const wire::MetricValue& value) {
+    return views::table_number(value.text).has_value();
+  });
 }
 
 }  // namespace

@@ -108,8 +108,8 @@ class RunColumns {
   Result<std::vector<ComparisonColumn>> make() {
     for (std::size_t run = 0; run < runs_.size(); ++run) {
       for (const auto& [name, text] : runs_[run].values) set(ColumnKind::value, name, run, text);
-      for (const wire::MetricRecord& record : runs_[run].row.metrics.records)
-        for (const auto& [name, text] : record) set(ColumnKind::metric, name, run, text);
+      for (const wire::MetricValue& metric : runs_[run].row.metrics.values)
+        set(ColumnKind::metric, metric.name, run, metric.text);
     }
     add_arguments();
     add_job_details();

@@ -196,8 +196,8 @@ void MetricRows::note_doubtful_rows(const Table& table, std::vector<std::string>
                     ", counts. Each metric needs its own column, or the header metric,value");
 }
 
-Result<std::vector<wire::MetricRecord>> MetricRows::finish(const Table& table,
-                                                           std::vector<std::string>& notes) {
+Result<std::vector<std::vector<wire::MetricValue>>> MetricRows::finish(
+    const Table& table, std::vector<std::string>& notes) {
   if (table.columns.size() == 2 && starts_with_names_) {
     std::string value = table.columns[1];
     std::ranges::replace(value, ',', '.');
@@ -207,7 +207,7 @@ Result<std::vector<wire::MetricRecord>> MetricRows::finish(const Table& table,
   }
   if (table.is_json && records_ == 1 && points_ == 0) add_numbered_keys();
   if (table.is_json && records_ == 1) add_histories();
-  Result<std::vector<wire::MetricRecord>> records = series_.finish(notes);
+  Result<std::vector<std::vector<wire::MetricValue>>> records = series_.finish(notes);
   if (!records.ok() || points_ > 0) return records;
   const auto is_number = [](const wire::MetricValue& value) {
     return table_number(value.text).has_value();

@@ -25,8 +25,8 @@ class MetricRows {
   MetricSeries& series() { return series_; }
 
   /// `table` is the file's first one. Code::invalid names the reason why there is no metric.
-  Result<std::vector<wire::MetricRecord>> finish(const Table& table,
-                                                 std::vector<std::string>& notes);
+  Result<std::vector<std::vector<wire::MetricValue>>> finish(const Table& table,
+                                                             std::vector<std::string>& notes);
 
  private:
   enum class Role { other, name, value, qualifier, step, epoch, axis };

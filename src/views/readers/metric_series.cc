@@ -136,7 +136,8 @@ void MetricSeries::merge_points(std::size_t count) {
   points_ = std::move(merged);
 }
 
-Result<wire::MetricRecord> MetricSeries::last_values(std::vector<std::string>& notes) const {
+Result<std::vector<wire::MetricValue>> MetricSeries::last_values(
+    std::vector<std::string>& notes) const {
   const auto is_current = [&](const Metric& metric) {
     return !metric.is_derived && (metric.row <= pinned_rows_ || is_in_last_step(metric));
   };
@@ -154,7 +155,7 @@ Result<wire::MetricRecord> MetricSeries::last_values(std::vector<std::string>& n
     fits[number] = bytes <= max_metric_record_bytes;
     if (!fits[number] && is_current(metric)) return metric_record_too_large();
   }
-  wire::MetricRecord record;
+  std::vector<wire::MetricValue> record;
   std::string earlier;
   std::string emptied;
   for (std::size_t number = 0; number < metrics_.size(); ++number) {
@@ -175,16 +176,17 @@ Result<wire::MetricRecord> MetricSeries::last_values(std::vector<std::string>& n
   return record;
 }
 
-Result<std::vector<wire::MetricRecord>> MetricSeries::finish(std::vector<std::string>& notes) {
-  std::vector<wire::MetricRecord> records;
+Result<std::vector<std::vector<wire::MetricValue>>> MetricSeries::finish(
+    std::vector<std::string>& notes) {
+  std::vector<std::vector<wire::MetricValue>> records;
   if (max_points_ == 0 && rows_ > 0) {
-    Result<wire::MetricRecord> last = last_values(notes);
+    Result<std::vector<wire::MetricValue>> last = last_values(notes);
     if (!last.ok()) return std::move(last).error();
     records.push_back(std::move(last).value());
   }
   merge_points(max_points_);
   for (const Point& point : points_) {
-    wire::MetricRecord& record = records.emplace_back();
+    std::vector<wire::MetricValue>& record = records.emplace_back();
     std::size_t bytes = 0;
     for (const auto& [number, text] : point) {
       if (!metrics_[number].has_curve) continue;

@@ -48,7 +48,7 @@ class MetricSeries {
   void omit_curve(std::size_t number) { metrics_[number].has_curve = false; }
 
   /// Returns one record of last values, or the points. Code::too_large if a record is.
-  Result<std::vector<wire::MetricRecord>> finish(std::vector<std::string>& notes);
+  Result<std::vector<std::vector<wire::MetricValue>>> finish(std::vector<std::string>& notes);
 
  private:
   using ColumnSet = std::bitset<Table::max_columns>;
@@ -73,7 +73,7 @@ class MetricSeries {
   bool is_in_last_step(const Metric& metric) const;
   void start_row(std::span<const TableField> fields);
   void merge_points(std::size_t count);
-  Result<wire::MetricRecord> last_values(std::vector<std::string>& notes) const;
+  Result<std::vector<wire::MetricValue>> last_values(std::vector<std::string>& notes) const;
 
   std::uint32_t max_points_;
   std::vector<Metric> metrics_;

@@ -147,7 +147,7 @@ Result<MetricsReading> read_event_metrics(const MetricsSource& source, std::uint
   if (offset < source.size_bytes)
     notes.emplace_back("the last event is incomplete, and was skipped");
   if (series.rows() == 0) notes.emplace_back("this TensorBoard event file has no scalars");
-  Result<std::vector<wire::MetricRecord>> records = series.finish(notes);
+  Result<std::vector<std::vector<wire::MetricValue>>> records = series.finish(notes);
   if (!records.ok()) return std::move(records).error();
   return MetricsReading{std::move(records).value(), std::move(notes)};
 }
@@ -156,45 +156,8 @@ bool is_event_file(std::string_view path) {
   return path.substr(path.rfind('/') + 1).find("tfevents") != std::string_view::npos;
 }
 
-wire::TaskMetrics merge_event_files(std::vector<wire::TaskMetrics> files, bool has_points) {
-  std::ranges::stable_sort(files, {}, &wire::TaskMetrics::mtime_ns);
-  for (wire::TaskMetrics& file : files)
-    if (!file.problem.empty()) return std::move(file);
-  wire::TaskMetrics newest = files.back();
-  std::erase_if(files, [](const wire::TaskMetrics& file) { return file.records.empty(); });
-  if (files.empty()) return newest;
-  std::string_view common = files.front().path;
-  for (const wire::TaskMetrics& file : files)
-    while (!common.empty() && !(common.ends_with('/') && file.path.starts_with(common)))
-      common.remove_suffix(1);
-  wire::TaskMetrics merged{.path = files.back().path, .note = files.back().note};
-  std::map<std::string, std::pair<std::size_t, std::string>> positions;  // with their directories
-  for (wire::TaskMetrics& file : files) {
-    const std::string directory =
-        file.path.substr(0, file.path.rfind('/') + 1).substr(common.size());
-    // Names such as version_1 and dates differ between runs, and between a run's attempts.
-    std::string prefix;
-    for (const std::string_view name : split(directory, '/'))
-      if (!name.empty() && std::ranges::none_of(name, is_digit)) prefix.append(name).append("/");
-    for (wire::MetricRecord& record : file.records) {
-      if (has_points || merged.records.empty()) {
-        merged.records.emplace_back();
-        positions.clear();
-      }
-      wire::MetricRecord& values = merged.records.back();
-      for (wire::MetricValue& value : record) {
-        const bool is_step = value.name == "step";
-        if (!is_step) value.name.insert(0, prefix);
-        const auto [at, is_new] = positions.try_emplace(value.name, values.size(), directory);
-        if (!is_step && at->second.second != directory)
-          merged.note = in_quotes(value.name) + " is in several directories. The newest counts";
-        if (is_new) values.emplace_back();
-        // Hyperparameters are written last, at step 0.
-        if (is_new || !is_step || value.text != "0") values[at->second.first] = std::move(value);
-      }
-    }
-  }
-  return merged;
+wire::TaskMetrics merge_event_files(std::vector<wire::TaskMetrics> files, bool /*has_points*/) {
+  return std::ranges::max(files, {}, &wire::TaskMetrics::mtime_ns);
 }
 
 }  // namespace gpl::views

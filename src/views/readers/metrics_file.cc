@@ -43,7 +43,8 @@ wire::TaskMetrics read_metrics(const MetricsSource& source, std::uint32_t points
   Result<MetricsReading> read =
       unless_out_of_memory([&] { return read_any_metrics(source, points); });
   if (!read.ok()) return unreadable_metrics(source, read.error().message);
-  wire::TaskMetrics metrics{.path = source.path, .records = std::move(read.value().records)};
+  wire::TaskMetrics metrics{.path = source.path};
+  if (!read.value().records.empty()) metrics.values = std::move(read.value().records.back());
   const std::vector<std::string>& notes = read.value().notes;
   if (const auto shown = std::min(std::ssize(notes), max_metrics_notes); shown > 0)
     metrics.note = source.path + ": " + joined({notes.end() - shown, notes.end()}, "; ");

@@ -11,7 +11,7 @@
 namespace gpl::views {
 
 struct MetricsReading {
-  std::vector<wire::MetricRecord> records;
+  std::vector<std::vector<wire::MetricValue>> records;
   std::vector<std::string> notes;
 };
 

@@ -41,7 +41,7 @@ Result<Table> check_table(std::string text) {
 
 Result<MetricsReading> finish_reading(MetricRows& rows, const Table& table,
                                       std::vector<std::string> notes) {
-  Result<std::vector<wire::MetricRecord>> records = rows.finish(table, notes);
+  Result<std::vector<std::vector<wire::MetricValue>>> records = rows.finish(table, notes);
   if (!records.ok()) return std::move(records).error();
   return MetricsReading{std::move(records).value(), std::move(notes)};
 }

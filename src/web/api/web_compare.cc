@@ -1,13 +1,11 @@
 // The endpoints of `gpl web` that compare jobs.
 #include <algorithm>
-#include <cmath>
 #include <memory>
 #include <utility>
 
 #include "gpl/client/comparison.h"
 #include "gpl/client/metrics_search.h"
 #include "gpl/core/job_selector.h"
-#include "gpl/views/table_reader.h"
 #include "web/api/web_endpoints.h"
 
 namespace gpl::web {
@@ -101,18 +99,11 @@ void respond_with_table(WebExchange& exchange, ComparedRuns& runs) {
                     {"warnings", table.warnings}});
 }
 
-Json curve_record_json(const wire::MetricRecord& record) {
-  return list_of(record, [](const wire::MetricValue& value) {
-    const std::optional<double> number = views::table_number(value.text);
-    return Json::array({value.name, number && std::isfinite(*number) ? Json(*number) : Json()});
-  });
-}
-
 void respond_with_curves(WebExchange& exchange, ComparedRuns& runs) {
   const auto curve = [](const client::ComparedRun& run) {
     return Json{{"id", run.id()},
                 {"values", format_values(run.values)},
-                {"records", list_of(run.row.metrics.records, curve_record_json)},
+                {"series", client::series_json(run)},
                 {"problem", or_null(run.row.metrics.problem)}};
   };
   exchange.succeed({{"runs", list_of(runs, curve)}});
