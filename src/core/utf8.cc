@@ -3,9 +3,12 @@
 #include <utf8cpp/utf8.h>
 #include <utf8proc.h>
 
+#include <algorithm>
 #include <iterator>
+#include <memory>
 
 #include "gpl/core/bytes.h"
+#include "gpl/core/text.h"
 
 namespace gpl {
 
@@ -27,6 +30,16 @@ std::string_view utf8_prefix(std::string_view text, std::size_t max_bytes) {
   while (max_bytes > 0 && (static_cast<unsigned char>(text[max_bytes]) & 0xc0U) == 0x80U)
     --max_bytes;
   return text.substr(0, max_bytes);
+}
+
+std::string fold_case(std::string_view text) {
+  utf8proc_uint8_t* folded = nullptr;
+  if (std::ranges::all_of(text, [](unsigned char c) { return c < 0x80; })) return to_lower(text);
+  const utf8proc_ssize_t size =
+      utf8proc_map(reinterpret_cast<const utf8proc_uint8_t*>(text.data()), std::ssize(text),
+                   &folded, static_cast<utf8proc_option_t>(UTF8PROC_COMPOSE | UTF8PROC_CASEFOLD));
+  const std::unique_ptr<utf8proc_uint8_t, void (*)(void*)> owner(folded, ::free);
+  return size < 0 ? to_lower(text) : std::string(folded, folded + size);
 }
 
 /// iconv(3) would load a module at run time, which a static binary cannot.

@@ -116,6 +116,22 @@ TEST_CASE("a filter selects the newest jobs that meet all its conditions") {
   CHECK(found({.user = "an"}).empty());
 }
 
+TEST_CASE("a search finds a directory only for those who may read the job") {
+  Cluster cluster;
+  JobDescription job = one_task();
+  job.spec.folder = "/home/ana/Résumé";
+  add_of(cluster, ana, job);
+  const auto finds = [&](const gpl::Submitter& client, bool reads_all) {
+    gpl::peer::Selection selection(cluster.state, {{Which::all, {}, {}, true}}, client);
+    selection.narrow({.text = "RÉSUMÉ"}, [](const gpl::JobRecord&) { return "ana"; }, reads_all);
+    REQUIRE_FALSE(selection.step(cluster.state));
+    return !selection.found().empty();
+  };
+  CHECK(finds(ana, false));
+  CHECK(finds({"key", {}, 0}, true));
+  CHECK_FALSE(finds({"key", {}, 0}, false));
+}
+
 TEST_CASE("many jobs are selected in steps, and the last one in one") {
   Cluster cluster;
   for (std::size_t i = 0; i < 2 * gpl::jobs_a_step; ++i) add_of(cluster, ana);

@@ -5,6 +5,7 @@
 #include "gpl/client/provenance.h"
 #include "gpl/core/grid.h"
 #include "gpl/core/text.h"
+#include "gpl/core/utf8.h"
 
 namespace gpl::client {
 
@@ -20,7 +21,7 @@ bool is_from_directory(const wire::JobSummary& job, const std::string& directory
 
 bool mentions(const wire::JobSummary& job, std::string_view text) {
   constexpr std::size_t min_commit_digits = 4;
-  const std::string wanted = to_lower(text);
+  const std::string wanted = fold_case(text);
   std::vector<std::string> fields = {job.name, joined(job.command, " ")};
   if (const std::optional<Provenance> made = provenance_of(job)) {
     if (wanted.size() >= min_commit_digits && made->commit.starts_with(wanted)) return true;
@@ -33,7 +34,7 @@ bool mentions(const wire::JobSummary& job, std::string_view text) {
       for (std::size_t i = 0; i < axis.values.size(); ++i)
         fields.push_back(joined({axis.names[i % axis.names.size()], axis.values[i]}, "="));
   return std::ranges::any_of(fields, [&](const std::string& field) {
-    return to_lower(field).find(wanted) != std::string::npos;
+    return fold_case(field).find(wanted) != std::string::npos;
   });
 }
 

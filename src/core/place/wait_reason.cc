@@ -64,7 +64,7 @@ std::string asked_devices(const Requirement& asked) {
          (asked.gpus == 1 ? "GPU" : "GPUs");
 }
 
-/// Returns "; 1 is faulty, 2 are busy", or "" if all cards are in order.
+/// Returns "; 1 GPU is faulty, 2 GPUs are used outside gpl", or "" if all cards are in order.
 std::string format_withdrawn_cards(const ClusterState& state, const Requirement& asked) {
   std::map<std::string_view, std::size_t> counts;
   for (const PeerId id : state.peers()) {
@@ -73,13 +73,13 @@ std::string format_withdrawn_cards(const ClusterState& state, const Requirement&
     if (*peer.offer.awaits_gpus) counts.try_emplace("", 0);
     for (const Accelerator& card : peer.offer.accelerators)
       if (is_withdrawn(card) || is_busy(card))
-        ++counts[is_withdrawn(card) ? withdrawal_name(card) : "busy"];
+        ++counts[is_withdrawn(card) ? withdrawal_name(card) : "used outside gpl"];
   }
   std::vector<std::string> parts;
   parts.reserve(counts.size());
   for (const auto& [name, count] : counts)
     parts.push_back(count == 0 ? "a driver is not ready"
-                               : std::to_string(count) + (count == 1 ? " is " : " are ") +
+                               : counted(count, "GPU") + (count == 1 ? " is " : " are ") +
                                      std::string(name));
   return parts.empty() ? "" : "; " + joined(parts, ", ");
 }

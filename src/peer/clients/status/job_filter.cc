@@ -4,8 +4,10 @@
 #include <csignal>
 
 #include "gpl/core/call_grants.h"
+#include "gpl/core/grid.h"
 #include "gpl/core/service.h"
 #include "gpl/core/text.h"
+#include "gpl/core/utf8.h"
 
 namespace gpl::peer {
 namespace {
@@ -46,7 +48,7 @@ wire::EndKind classify_end(const ClusterState& state, const JobRecord& job) {
 }
 
 bool matches_filter(const wire::JobFilter& filter, const ClusterState& state, const JobRecord& job,
-                    const UserOf& user_of) {
+                    const UserOf& user_of, bool is_readable) {
   if (filter.only_services && !*job.service) return false;
   if (!matches_state(filter.state, state, job)) return false;
   if (filter.user.empty() && filter.text.empty()) return true;
@@ -54,10 +56,15 @@ bool matches_filter(const wire::JobFilter& filter, const ClusterState& state, co
   if (!filter.user.empty() && user != filter.user && !user.starts_with(filter.user + "@"))
     return false;
   const JobSpec& spec = job.description->spec;
-  const std::string text =
-      to_lower(spec.name + " " + user + " " +
-               joined(job.is_abridged ? spec.command : shortened(spec.command), " "));
-  const std::string words = to_lower(filter.text);
+  const std::vector<std::string> command = job.is_abridged ? spec.command : shortened(spec.command);
+  std::string text = joined({spec.name, user, joined(command, " "), shell_words(command)}, " ");
+  if (is_readable) text += " " + spec.folder;
+  if (const Grid* grid = is_readable ? grid_of(*job.description) : nullptr)
+    for (const GridAxis& axis : grid->axes)
+      for (std::size_t i = 0; i < axis.values.size(); ++i)
+        text += " " + axis.names[i % axis.names.size()] + "=" + axis.values[i];
+  text = fold_case(text);
+  const std::string words = fold_case(filter.text);
   return std::ranges::all_of(split(words, ' '), [&](std::string_view word) {
     return text.find(word) != std::string::npos || number_in<std::uint64_t>(word) == job.id.value;
   });

@@ -477,7 +477,8 @@ Selection::Selection(const ClusterState& state, std::vector<wire::JobQuery> quer
       query = {query.which, JobId{}, JobId{state.next_job().value - 1}, query.everyone};
 }
 
-void Selection::narrow(wire::JobFilter filter, UserOf user_of) {
+void Selection::narrow(wire::JobFilter filter, UserOf user_of, bool reads_all) {
+  reads_all_ = reads_all;
   filter_ = std::move(filter);
   user_of_ = std::move(user_of);
 }
@@ -495,7 +496,8 @@ bool Selection::step(const ClusterState& state) {
                           !(query.which == Which::active && job->has_ended()) &&
                           !(query.which == Which::last &&
                             (is_notification(*job->description) || is_build(*job->description))) &&
-                          matches_filter(filter_, state, *job, user_of_);
+                          matches_filter(filter_, state, *job, user_of_,
+                                         reads_all_ || is_own(*job, asker_, other_logins_));
     if (is_meant && found_.insert(job->id).second && is_full) found_.erase(found_.begin());
     if (is_over || (is_meant && query.which == Which::last))
       left_.pop_back();

@@ -52,8 +52,8 @@ class Selection {
  public:
   Selection(const ClusterState& state, std::vector<wire::JobQuery> queries, Submitter asker,
             std::set<Submitter> other_logins = {});
-  /// Call it before the first step.
-  void narrow(wire::JobFilter filter, UserOf user_of);
+  /// Call it before the first step. `reads_all`: the client may read other people's jobs.
+  void narrow(wire::JobFilter filter, UserOf user_of, bool reads_all = false);
   /// Looks at `jobs_a_step` jobs at most. Whether there is more to do.
   bool step(const ClusterState& state);
   std::set<JobId>& found() { return found_; }
@@ -64,6 +64,7 @@ class Selection {
   std::set<Submitter> other_logins_;
   wire::JobFilter filter_;
   UserOf user_of_;
+  bool reads_all_ = false;
   std::set<JobId> found_;
 };
 

@@ -426,7 +426,7 @@ void list_jobs(const StatusContext& context, ClientSession& session, const OpenQ
       return session.refuse(
           question, {Code::invalid,
                      "a search is limited to " + counted(wire::JobFilter::max_text_bytes, "byte")});
-    selection.narrow(*filter, displayed_user_of(context));
+    selection.narrow(*filter, displayed_user_of(context), session.has_every_right());
   }
   session.work_on<ListAnswer>(question, context, std::move(selection), asked.details,
                               *asked.records);
