@@ -710,8 +710,8 @@ takes record+, batch...+)
 
 *70 ask tasks* (job, tasks, metrics, points, succeeded...)
 	Only for those who may read the job. _Tasks_ has at most 250 of its tasks.
-	_Metrics_ is a pattern for each one's metrics file, or empty. With _points_ (at most
-	200), records are sampled from the whole file of a single task. The receiver repeats
+	_Metrics_ is a pattern for each one's metrics files, "stdout" for its log, or empty. With
+	_points_ (at most 200), each series of a single task is sampled. The receiver repeats
 	the request to the holders, and names in _succeeded_ the tasks whose files are
 	complete. Response: task report.
 
@@ -1776,7 +1776,7 @@ carry no known answers.
 
 *placing name* (epoch, attempt)
 
-*task row* (attempt, is running, outcome?, run time?, metrics, started at?)
+*task row* (attempt, is running, outcome?, run time?, metrics, started at?, machine, is pruned)
 
 *queue cursor* (job, task)
 
@@ -1791,10 +1791,12 @@ time limit?, priority, nodes, is array, task limit?, wait, tasks..., details?, s
 	The amounts are those of one node. Only the owner and administrators get _directory_,
 	and the paths and the comment in _batch_.
 
-*task metrics* (path, mtime, records..., problem, note)
-	Each record is a list of metric values. _Path_ is empty if no file was found.
+*task metrics* (path, mtime, values..., problem, note)
+	_Path_ is empty if no file was found. A peer gets one for each file.
 
-*metric value* (name, text)
+*metric value* (name, text, min, max, axis, points...)
+	_Text_ is the last value. _Points_ has x and y in turn, as the bits of doubles. A peer
+	gets at least the first point, which shows where a resumed run continues.
 
 *results* (files..., kept until?, lacking, missing...+, has more+, ran on worker+)
 	As in the response of this name.

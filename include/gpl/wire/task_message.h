@@ -42,9 +42,8 @@ struct TaskMetrics {
   std::string path = {};  ///< of the newest file; "": no file was found
   std::int64_t mtime_ns = 0;
   std::vector<MetricValue> values = {};
-  std::string problem = {};             ///< why the values are missing or may be out of date
-  std::string note = {};                ///< on text in the file that was skipped
-  std::vector<std::string> files = {};  ///< between peers: the paths of all files that were read
+  std::string problem = {};  ///< why the values are missing or may be out of date
+  std::string note = {};     ///< on text in the file that was skipped
 };
 
 struct TaskRow {
