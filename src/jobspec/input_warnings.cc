@@ -2,8 +2,10 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <set>
+#include <utility>
 
 #include "gpl/cli/output.h"
 #include "gpl/cli/user_files.h"
@@ -38,6 +40,13 @@ Status check_variable_names(const std::vector<std::string>& entries) {
                                       "spaces, with one --env for each variable"};
   }
   return success();
+}
+
+Status check_line_count(const std::string& file, std::string_view text) {
+  if (text.ends_with('\n')) text.remove_suffix(1);
+  if (std::cmp_less(std::ranges::count(text, '\n'), most_tasks)) return success();
+  return Error{Code::invalid, file + " has more than " + counted(most_tasks, "line") +
+                                  ". Split it into several jobs"};
 }
 
 void warn_of_ignore_file() {

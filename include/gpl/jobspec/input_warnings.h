@@ -1,6 +1,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "gpl/core/job.h"
@@ -17,6 +18,10 @@ void warn_once(const std::string& warning);
 
 /// Refuses --env entries that name a file, or have a space in the name.
 Status check_variable_names(const std::vector<std::string>& entries);
+
+/// Refuses a list with more lines than a job has tasks. Call it before the text is split, which
+/// takes far more memory.
+Status check_line_count(const std::string& file, std::string_view text);
 
 /// Warns about rules in ./.gplignore that are written as Windows or shell paths, and match nothing.
 void warn_of_ignore_file();
