@@ -16,15 +16,23 @@ loads nothing from other hosts. The states of GPUs are those of *gpl-status*(1).
 no job holds is also *busy* from 10% utilization, although jobs may start on it, and
 *reserved* during a reservation for people. Neither counts as free.
 
-The button *Compare* opens the table of *gpl-compare*(1), for job numbers, *last* or *all*.
-It offers the metrics files that it finds, and reads the first one unless you choose another.
-It plots up to 12 metrics of up to 6 runs, sampled at 200 points.
+A job's page lists its tasks and output files. It shows text files and images (PNG, JPEG,
+GIF, WebP, AVIF and BMP), and downloads files. HTML and SVG appear as text.
+
+The button *Compare* opens the table of *gpl-compare*(1), for job numbers, names, *last* or
+*all*. A name means its sweep. The page offers the metrics files that it finds, and reads the
+first one unless you choose another. It plots up to 12 metrics of up to 24 runs, sampled at
+200 points. It also shows one image of each of these runs. In the list of images, \* stands
+for a number or a grid value, and selects each run's newest match.
+
+The search covers a job's number, name, user and command. For jobs that you may read, it also
+covers the directory and the values of *--grid*.
 
 With _JOB_, the page opens at that job. See JOBS in *gpl*(1). The log of an array opens at
-its first failed task, if there is one.
+its first failed task, if there is one. A sweep of several jobs opens at its comparison.
 
 The command is an ordinary client, and the page shows only what your key may read. Logs and
-file lists are limited to a job's owner and administrators. An observer can read neither.
+files are limited to a job's owner and administrators. An observer can read neither.
 
 The command runs until it receives SIGINT, SIGTERM or SIGHUP. The cluster must be reachable
 at the start. After that, the command keeps reconnecting unless the cluster refuses its key.
@@ -100,7 +108,7 @@ the next start. On a shared machine, use a token file only with an observer's ke
   The client must read the response within 60 seconds. A connection carries one request.
 - At most 128 connections are open. A further one closes an old one. Connections without
   the token are closed first, unless they are the minority.
-- Four requests run at a time, not counting logs and file lists. At most 256 are pending.
+- Four requests run at a time, not counting logs, tasks and files. At most 256 are pending.
   A request gets status 504 after 15 seconds.
 - A log shows one task, node or replica. It opens with the last 128 KiB of each stream. An
   update has at most 256 KiB and 4,096 changes of stream, and waits up to 10 seconds.
@@ -108,6 +116,9 @@ the next start. On a shared machine, use a token file only with an observer's ke
   the last 64 attempts. A function call shows only its standard error.
 - A list has at most 200 jobs per page, 200 services or 1,000 files. The queue order covers
   the first 200 active jobs. A search text is limited to 256 bytes.
+- An image or a download has at most 32 MiB; use *gpl-get*(1) for more. A text file shows
+  its first 256 KiB.
+- The first 20 queued jobs of a list are marked if no machine can run them.
 - A GPU's history covers at most 24 hours in 300 points. All GPUs of a view share 16,000
   points.
 

@@ -76,8 +76,8 @@ def test_a_large_file_is_stored_with_the_jobs_files(run, staging):
     last = {"task": 9999, "values": {"a": "row4999", "b": "4999", "c": "y"}, "directory": "9999_c=y"}
     assert grid_of(run, "2")["tasks"][1] == last
     with Web(run) as web:
-        assert web.api("jobs/2/grid")["next"] == 9999
-        assert web.api("jobs/2/grid", task=9999)["tasks"] == [last]
+        assert web.api("jobs/2/tasks")["next"] == 9999
+        assert [dict(task["values"]) for task in web.api("jobs/2/tasks", task=9999)["tasks"]] == [last["values"]]
 
 
 def test_ten_million_points_survive_a_restart(run, peer):
