@@ -152,7 +152,7 @@ def test_joining_says_where_jobs_go(laptop):
 
 @pytest.mark.parametrize("words, message", [
     (["--force"], "only to --remove"), (["--remove", "--upgrade"], "cannot be combined"),
-    (["--remove", "--force"], "name the hosts"), (["lab1"], "does not start with ssh://"),
+    (["--remove", "--force"], "name the hosts"), (["http://lab1"], "does not start with ssh://"),
     (["ssh://lab1"] * 65, "at most 64"),
     (["--role", "user", "ssh://lab1"], "worker or admin"), (["--binary", "missing", "ssh://lab1"], "cannot read"),
     (["--binary", os.devnull, "ssh://lab1"], "not a Linux or macOS program")])

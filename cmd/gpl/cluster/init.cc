@@ -31,24 +31,29 @@ constexpr OptionRow init_rows[] = {
 constexpr const char* init_help =
     R"(Set up a cluster on your servers through ssh, and make it your default.
 
-  gpl init ssh://lab1 ssh://lab2 ssh://lab3
-  gpl init --binary ./gpl-linux ssh://lab1      from a Mac
-  gpl init                                      start stopped workers
+  gpl init lab1 lab2 ana@lab3
+  gpl init --binary ./gpl-linux lab1      from a Mac
+  gpl init                                start stopped workers
   gpl init --upgrade
 
-Usage: gpl init [OPTIONS] [ssh://[USER@]HOST[:PORT]...]
+Usage: gpl init [OPTIONS] [[ssh://][USER@]HOST[:PORT]...]
 
 It copies gpl to each host if necessary, starts workers or finds running ones,
 and runs a first job. It needs no root access. This machine stays a client, and
 may go offline. Without hosts, it uses those of your default cluster.
 )";
 
+/// As with ssh, the scheme is optional.
+Result<client::SshAddress> parse_host(const std::string& name) {
+  return client::SshAddress::parse(
+      name.contains("://") ? name : std::string(client::SshAddress::scheme) + name);
+}
+
 std::string hosts_fault(const std::vector<std::string>& urls) {
   if (urls.size() > startup::max_setup_hosts)
     return "at most " + counted(startup::max_setup_hosts, "host") + " can be set up at a time";
   for (const std::string& url : urls)
-    if (const auto address = client::SshAddress::parse(url); !address.ok())
-      return address.error().message;
+    if (const auto address = parse_host(url); !address.ok()) return address.error().message;
   return "";
 }
 
@@ -82,10 +87,7 @@ Result<std::vector<startup::PublicAddress>> read_public_addresses(
   std::vector<startup::PublicAddress> all;
   for (const std::string& value : options.all("address")) {
     const std::size_t equals = value.find('=');
-    const std::string_view scheme = client::SshAddress::scheme;
-    const std::string name = value.substr(0, equals);
-    const auto host =
-        client::SshAddress::parse((name.starts_with(scheme) ? "" : std::string(scheme)) + name);
+    const auto host = parse_host(value.substr(0, equals));
     if (equals == std::string::npos || !host.ok() || std::ranges::count(hosts, host.value()) == 0)
       return Error{
           Code::invalid,
@@ -114,8 +116,7 @@ int run_init(Call& call) {
     return usage_error("init", fault);
   std::vector<client::SshAddress> addresses;
   for (const std::string& url : urls)
-    if (const auto address = client::SshAddress::parse(url);
-        std::ranges::count(addresses, address.value()) == 0)
+    if (const auto address = parse_host(url); std::ranges::count(addresses, address.value()) == 0)
       addresses.push_back(address.value());
   const auto public_addresses = read_public_addresses(options, addresses);
   if (!public_addresses.ok()) return usage_error("init", public_addresses.error().message);
