@@ -11,6 +11,7 @@
 #include "gpl/client/job_words.h"
 #include "gpl/config/private_queue.h"
 #include "gpl/core/text.h"
+#include "gpl/jobspec/job_request.h"
 #include "gpl/posix/crash_report.h"
 #include "gpl/posix/fd.h"
 #include "gpl/posix/this_process.h"
@@ -41,8 +42,8 @@ Commands:
 constexpr const char* brief_usage_head =
     R"(gpl runs your command on a machine with a free GPU, and returns its results.
 
-  gpl run --gpus 1 -- python train.py
-  gpl run --gpus 1 --data ~/images --out model.pt -- python train.py
+  gpl run --gpus 1 python train.py
+  gpl run --gpus 1 --data ~/images --out model.pt python train.py
 
 Usage: gpl COMMAND [OPTIONS] [ARG...]
 
@@ -72,9 +73,9 @@ constexpr const Command* command_table[] = {
 };
 // clang-format on
 constexpr const Command* everyday_commands[] = {
-    &run_command,     &submit_command, &serve_command, &top_command,    &status_command,
-    &explain_command, &logs_command,   &get_command,   &cancel_command, &exec_command,
-    &worker_command,  &init_command,   &doctor_command};
+    &run_command,  &submit_command, &serve_command,   &top_command,    &status_command,
+    &logs_command, &get_command,    &compare_command, &cancel_command, &rerun_command,
+    &dev_command,  &init_command,   &doctor_command};
 /// The headings of gpl --help, each with the first command of its group.
 constexpr std::pair<const Command*, const char*> command_groups[] = {
     {&run_command, "Run jobs"},
@@ -150,8 +151,9 @@ int unknown_command(const std::string& name) {
   std::optional<std::string> near = nearest(name, names);
   for (const auto& [words, ours] : other_words)
     if (std::ranges::count(split(words, ' '), name) > 0) near = ours;
-  complain("unknown command '" + name + "'" +
-           (near ? "; did you mean '" + *near + "'?" : ". Run 'gpl --help' to list the commands"));
+  const std::string advice =
+      near ? "; did you mean '" + *near + "'?" : ". Run 'gpl --help' to list the commands";
+  complain_of({Code::invalid, "unknown command '" + printable(name) + "'" + advice}, exit_usage);
   if (std::ranges::count(split("sbatch srun squeue sacct scancel sinfo scontrol", ' '), name) > 0)
     complain("to get a command named " + name + ", run 'gpl slurm install DIR'");
   return 2;
@@ -176,7 +178,10 @@ client::JobScope scope_of(const Command& command, const ParsedOptions& options) 
   scope.active = command.needs == Needs::active_jobs;
   scope.details = command.needs == Needs::job || command.needs == Needs::jobs;
   scope.has_earlier_runs = &command == &cancel_command;
-  scope.whole_sweep = command.takes_sweeps || scope.has_earlier_runs;
+  // An extension repeats one job with other tasks.
+  const bool extends = options.has("grid") || options.has("grid-file") ||
+                       options.has("each-line") || options.has("array");
+  scope.whole_sweep = (command.takes_sweeps && !extends) || scope.has_earlier_runs;
   return scope;
 }
 
@@ -193,9 +198,10 @@ int confirm_queue(const Command& command, Call& call) {
   call.waited = call.session->loop().now() - started;
   if (!is_current.ok()) return complain_of_jobs(command, call, is_current.error());
   if (is_current.value()) return 0;
-  complain(std::string(command.name) +
-           ": timed out. No leader is reachable, so the list of jobs may be incomplete");
-  return is_wait ? 1 : command.no_peer;
+  return complain_for(
+      command.name,
+      {Code::timeout, "timed out. No leader is reachable, so the list of jobs may be incomplete"},
+      is_wait ? 1 : command.no_peer);
 }
 
 int run_in_cluster(const Command& command, Call& call) {
@@ -249,6 +255,23 @@ int run_in_cluster(const Command& command, Call& call) {
   return std::max(worst, command.run(call));
 }
 
+/// Whether `words` have a --json that is gpl's and not the job's. They may be invalid otherwise.
+bool asks_for_json(const Command& command, const std::vector<std::string>& words) {
+  const auto flag = std::ranges::find(words, "--json");
+  if (flag == words.end() || std::ranges::find(words, "--") < flag) return false;
+  if (command.place != OptionPlace::before_words) return true;
+  const auto arguments_from = [&](std::vector<std::string>::const_iterator first) {
+    return parse_options(command.options, {first, flag}, command.place).value_or({}).rest;
+  };
+  const std::vector<std::string> before = arguments_from(words.begin());
+  if (before.empty()) return true;
+  // Options may follow a job file or a batch script.
+  return command.takes == Takes::job_file_or_command &&
+         (jobspec::is_job_file(before.front()) ||
+          (jobspec::is_batch_script(before.front()) &&
+           arguments_from(flag - std::ssize(before) + 1).empty()));
+}
+
 int run(const Command& command, const std::vector<std::string>& words, unsigned closed_stdio) {
   if (!is_for_people(command)) {
     Call call{{{}, words}, closed_stdio, client::Voice(false), nullptr, {}};
@@ -256,20 +279,21 @@ int run(const Command& command, const std::vector<std::string>& words, unsigned 
   }
   Result<ParsedOptions> options = parse_options(command.options, words, command.place);
   const std::string name = command.name;
+  if (options.ok() && options.value().has("help"))
+    return print(std::ranges::count(words, "--help") > 0 ? full_help(command)
+                                                         : brief_help(command));
+  if ((options.ok() && options.value().has("json")) || asks_for_json(command, words)) begin_json();
   if (!options.ok()) {
     const std::string fault = has_key(command, words)
                                   ? "the key must be passed on standard input, not as an argument"
                                   : options.error().message;
-    complain(name + ": " + fault + help_hint(name));
+    complain_for(name, {options.error().code, fault + help_hint(name)}, exit_usage);
     if (&command == &pool_command && std::ranges::count(words, "slurm") > 0 &&
         std::ranges::count(words, "--") == 0)
       complain("options for sbatch go after '--'");
     const bool may_run = command.takes == Takes::job_file_or_command;
     return may_run && options.error().code == Code::unsupported ? exit_failed : exit_usage;
   }
-  if (options.value().has("help"))
-    return print(std::ranges::count(words, "--help") > 0 ? full_help(command)
-                                                         : brief_help(command));
   if (command.takes == Takes::nothing && !options.value().rest.empty())
     return usage_error(name, "unexpected argument: " + shell_words(options.value().rest));
   if (command.fault != nullptr)
@@ -300,6 +324,7 @@ int dispatch(const std::vector<std::string>& words, unsigned closed_stdio) {
   if (name == "-h") return print(brief_usage());
   for (const Command* command : command_table)
     if (name == command->name) return run(*command, {words.begin() + 1, words.end()}, closed_stdio);
+  if (std::ranges::find(words, "--json") < std::ranges::find(words, "--")) begin_json();
   return unknown_command(name);
 }
 
@@ -317,5 +342,5 @@ int main(int argc, char** argv) {
   gpl::config::follow_queue_of_job();
   if (const auto code = gpl::slurm_commands::run_by_name(argv[0], {argv + 1, argv + argc}))
     return *code;
-  return gpl::cmd::dispatch({argv + 1, argv + argc}, closed_stdio);
+  return gpl::cli::end_json(gpl::cmd::dispatch({argv + 1, argv + argc}, closed_stdio));
 }

@@ -133,7 +133,10 @@ std::vector<OptionRow> with_help(std::span<const OptionRow> table) {
            !row.group.starts_with("Used internally");
   });
   const std::string_view group = last == rows.rend() ? "Options:" : last->group;
-  rows.insert(last.base(), {"help", Kind::flag, "", group, "print this help", 'h'});
+  const bool has_json = std::ranges::contains(rows, "json", &OptionRow::name);
+  const auto help =
+      rows.insert(last.base(), {"help", Kind::flag, "", group, "print this help", 'h'});
+  if (!has_json) rows.insert(help, {"json", Kind::flag, "", group, "print the result as JSON"});
   return rows;
 }
 

@@ -16,6 +16,10 @@
 namespace gpl::cli {
 
 int print(std::string_view text, int failed) {
+  return wants_json() ? hold_json(text, failed) : write_output(text, failed);
+}
+
+int write_output(std::string_view text, int failed) {
   ::signal(SIGPIPE, SIG_IGN);
   while (!text.empty()) {
     const ssize_t put = ::write(STDOUT_FILENO, text.data(), text.size());
@@ -34,10 +38,12 @@ void complain(std::string_view words) {
   std::string text = "gpl: ";
   for (const std::string_view line : split(words, '\n')) text += printable(line) + "\n";
   std::fputs(text.c_str(), stderr);
+  client::last_complaint() = words;
 }
 
 int usage_error(const std::string& command, const std::string& what) {
   complain(command + ": " + what);
+  report_failure({Code::invalid, command + ": " + what});
   return exit_usage;
 }
 

@@ -16,6 +16,7 @@
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
+#include "gpl/views/json.h"
 
 namespace gpl::cli {
 
@@ -117,6 +118,7 @@ Result<std::string> current_folder() {
 
 int complain_of(const Error& error, int failed) {
   for (const std::string_view line : split(error.message, '\n')) complain(line);
+  report_failure(error);
   return error.code == Code::invalid ? 2 : failed;
 }
 
@@ -154,6 +156,13 @@ int change_each(client::Session& session, const std::vector<client::ChosenJob>& 
     done(jobs[i], *answers[i]);
   }
   return asked.ok() ? worst : complain_of(asked.error(), 125);
+}
+
+void report_job(const client::ChosenJob& job, const wire::Answer&) {
+  Json item = {{"job", job.job.id}};
+  if (job.tasks)
+    item["tasks"] = {array_tasks_of(*job.tasks).first, array_tasks_of(*job.tasks).last};
+  (void)report_item(to_text(item));
 }
 
 Status require_whole_jobs(const std::string& command, const std::vector<client::ChosenJob>& jobs) {

@@ -11,9 +11,6 @@
 /// `gpl run` and `gpl submit` with a Slurm batch script: gpl-sbatch(7).
 namespace gpl::jobspec {
 
-/// Whether the file is named *.sbatch or *.slurm, or has an #SBATCH line.
-bool is_batch_script(const std::string& path);
-
 /// Reads and decodes a script.
 Result<std::string> read_batch_script(const std::string& path);
 

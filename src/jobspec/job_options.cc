@@ -182,8 +182,8 @@ constexpr JobOption declared_options[] = {
       "a job from using more"},
      Type::flag,
      everywhere},
-    {{"gpu-model", Kind::value, "GLOB", "Resources:",
-      "require a matching GPU name, such as '*A100*'", 0, "require a GPU name, such as '*A100*'"},
+    {{"gpu-model", Kind::value, "GLOB",
+      "Resources:", "require a matching GPU name, such as '*A100*'"},
      Type::text,
      everywhere},
     {{"compute-capability", Kind::value, "V",
@@ -399,8 +399,7 @@ constexpr JobOption declared_options[] = {
      everywhere | for_queue},
     {{"array", Kind::value, "RANGE", arrays_group,
       "run one task per number, given in $GPL_TASK_ID. RANGE is like 0-999, 1,5,9 or 0-99:10 (step "
-      "10). Append %64 to run at most 64 tasks at a time",
-      0, "run one task per number, such as 0-99"},
+      "10). Append %64 to run at most 64 tasks at a time"},
      Type::range,
      everywhere | for_queue,
      nullptr,
@@ -434,7 +433,8 @@ constexpr JobOption declared_options[] = {
     {{"grid", Kind::list, "NAME=A,B", arrays_group,
       "run one task per value, which replaces {NAME} in the command. Repeat it for all "
       "combinations. 1:10 and 0:1:0.25 are ranges. Each task's output files get their own "
-      "directory"},
+      "directory",
+      0, "run one task per value, in place of {NAME}"},
      Type::text,
      everywhere | for_queue,
      nullptr,
@@ -538,7 +538,8 @@ constexpr JobOption declared_options[] = {
     {{"checkpoint", Kind::value, "DIR", files_group,
       "back up the job's directory DIR to a second machine, and restore it when the job is "
       "retried or restarted. With . or a glob, back up the matching files that the job has "
-      "changed"},
+      "changed",
+      0, "back up DIR, and restore it when the job resumes"},
      Type::text,
      everywhere | for_queue,
      [](Text text, JobRequest& to) {
@@ -613,7 +614,7 @@ constexpr JobOption declared_options[] = {
     {{"dry-run", Kind::flag, "",
       "General:", "show which files would be uploaded and where options come from, and exit"},
      Type::flag,
-     in_run | in_dev | in_functions},
+     in_run | in_submit | in_dev | in_functions},
     {{"json", Kind::flag, "", "General:",
       "print a JSON report to stdout when the job ends. The job's own stdout is redirected to "
       "stderr"},

@@ -29,6 +29,7 @@
 #include "gpl/jobspec/project_defaults.h"
 #include "gpl/jobspec/service_request.h"
 #include "gpl/posix/spawn.h"
+#include "gpl/probe/machine.h"
 #include "gpl/probe/toml_table.h"
 #include "jobspec/batch_request.h"
 #include "jobspec/gang_request.h"
@@ -104,6 +105,23 @@ std::vector<std::string> as_runnable(std::vector<std::string> words) {
   else if (file.ends_with(".sh") || file.ends_with(".py"))
     words.insert(words.begin(), file.ends_with(".sh") ? "bash" : "python3");
   return words;
+}
+
+/// Checks the `words` that start a command without a `--` in front. Returns the mistake, or "".
+std::string bare_command_fault(const std::vector<std::string>& words,
+                               const cli::ParsedOptions& given) {
+  const posix::Command command{words, probe::own_environment(), probe::working_folder()};
+  if (posix::find_program(command).failure.errno_value == 0) return "";
+  // The word is more likely an option's second value, as from --out *.png, than a program.
+  if (words.size() < given.rest.size() && !given.values.empty())
+    return "unexpected " + in_quotes(words.front()) + " before --. " +
+           (given.has("grid") ? "Write a grid as in '--grid lr=0.1,0.01 --grid seed=1,2'"
+            : is_marked_as_service(given) && !given.has("name")
+                ? "To serve a command, give the name with --name"
+                : "An option takes one value. If this is the command, put -- before it");
+  const std::vector<std::string> runnable = as_runnable(words);
+  if (runnable == words) return "";
+  return in_quotes(words.front()) + " is not a command. Write: " + shell_words(runnable);
 }
 
 /// Turns TOKEN=$TOKEN back into TOKEN, so that the value is not printed.
@@ -207,6 +225,7 @@ Result<JobRequest> read_options(const cli::ParsedOptions& given, std::string& fa
   for (const WorkerData& data : worker_data_of(job.spec))
     if (!data.name.empty() && !names.insert(data.name).second)
       return Error{Code::invalid, "--worker-data: two paths have the name " + in_quotes(data.name)};
+  asked.options = options;
   if (Status tasks = read_tasks(options, asked, faulty); !tasks.ok()) return tasks.error();
   if (Status served = read_service_options(options, asked, faulty); !served.ok())
     return served.error();
@@ -225,7 +244,6 @@ Result<JobRequest> read_options(const cli::ParsedOptions& given, std::string& fa
   if (Status image = read_image(options, asked); !image.ok()) return image.error();
   if (Status valid = validate(job.spec); !valid.ok()) return std::move(valid).error();
   if (Status permitted = check_request_kind(job); !permitted.ok()) return permitted.error();
-  asked.options = options;
   return asked;
 }
 
@@ -259,6 +277,8 @@ Result<JobRequest> read_job(const cli::ParsedOptions& options, JobRequest base) 
   return Error{asked.error().code, option + ": " + asked.error().message};
 }
 
+bool is_job_file(const std::string& path) { return to_lower(path).ends_with(".toml"); }
+
 Result<JobRequest> read_job_request(const std::string& command,
                                     std::span<const cli::OptionRow> table,
                                     const cli::ParsedOptions& given) {
@@ -269,7 +289,8 @@ Result<JobRequest> read_job_request(const std::string& command,
   const std::vector<std::string> words(given.rest.begin(), dashes);
   cli::ParsedOptions options;
   cli::ParsedOptions flags = given;
-  if (!words.empty() && to_lower(words.front()).ends_with(".toml")) {
+  const std::string file = !words.empty() && is_job_file(words.front()) ? words.front() : "";
+  if (!file.empty()) {
     Result<cli::ParsedOptions> more = cli::parse_options(table, words);
     if (!more.ok()) return Error{more.error().code, command + ": " + more.error().message};
     if (more.value().has("help")) return usage("--help must come before the job file");
@@ -290,24 +311,21 @@ Result<JobRequest> read_job_request(const std::string& command,
     if (Status read = inline_env_files(flags); !read.ok()) return usage(read.error().message);
     drop_overridden_axes(options, flags);
     options.add(flags);
-  } else if (is_marked_as_service(given) && (!words.empty() || given.rest.size() < 2)) {
+  } else if (is_marked_as_service(given) && words.empty() && given.rest.size() < 2) {
     return usage(
-        "give the name with --name and the command after --, as in 'gpl serve --name web -- python "
+        "give the name with --name and then the command, as in 'gpl serve --name web python "
         "server.py --port {port}'");
-  } else if (!words.empty() && is_batch_script(words.front())) {
+  } else if (!words.empty() && !is_marked_as_service(given) && is_batch_script(words.front())) {
     Result<JobRequest> asked = read_batch_request(table, given);
     if (asked.ok()) settle_downloads(asked.value());
     if (asked.ok()) return asked;
     return Error{asked.error().code, command + ": " + asked.error().message};
-  } else if (!words.empty() && given.has("grid") && dashes != given.rest.end()) {
-    return usage("unexpected " + in_quotes(words.front()) +
-                 " before --. Write a grid as in '--grid lr=0.1,0.01 --grid seed=1,2'");
   } else if (!words.empty()) {
-    return usage("put -- before the command: gpl " + command + " -- " +
-                 shell_words(as_runnable(words)));
+    if (const std::string fault = bare_command_fault(words, given); !fault.empty())
+      return usage(fault);
+    options = given;
   } else if (given.rest.size() < 2) {
-    return usage("missing command. Put it after --, as in 'gpl " + command +
-                 " -- python train.py'");
+    return usage("missing command, as in 'gpl " + command + " python train.py'");
   } else {
     options = given;
     options.rest.erase(options.rest.begin());
@@ -315,13 +333,11 @@ Result<JobRequest> read_job_request(const std::string& command,
   const Result<ProjectDefaults> defaults = ProjectDefaults::select(table, options);
   if (!defaults.ok()) return defaults.error();
   Result<JobRequest> asked = defaults.value().read_job_with(options);
-  if (asked.ok()) record_origins(asked.value(), options, flags, words.empty() ? "" : words.front());
+  if (asked.ok()) record_origins(asked.value(), options, flags, file);
   if (asked.ok()) settle_downloads(asked.value());
-  if (asked.ok() && !options.has("quiet") && !words.empty())
-    announce_job_file(asked.value(), words.front());
+  if (asked.ok() && !options.has("quiet") && !file.empty()) announce_job_file(asked.value(), file);
   // With a job file, the options include values from --env-file, which must not be printed.
-  if (asked.ok() && words.empty())
-    asked.value().invocation = invocation_of(command, table, options);
+  if (asked.ok() && file.empty()) asked.value().invocation = invocation_of(command, table, options);
   return asked.ok() ? std::move(asked) : usage(asked.error().message);
 }
 

@@ -11,6 +11,7 @@
 #include "gpl/posix/clock.h"
 #include "gpl/posix/error.h"
 #include "gpl/posix/this_process.h"
+#include "gpl/views/json.h"
 #include "startup/cluster_hosts.h"
 #include "startup/cluster_links.h"
 #include "startup/cluster_upgrade.h"
@@ -80,7 +81,9 @@ class ClusterSetup {
     for (const client::SshAddress& address : addresses) {
       Status prepared = prepare(address);
       if (prepared.ok()) continue;
-      if (prepared.error().code != Code::not_found) return prepared;
+      if (const Code code = prepared.error().code;
+          code != Code::not_found && code != Code::unreachable)
+        return prepared;
       failures.push_back(prepared.error().message);
       missing_.push_back(address.host);
     }
@@ -154,7 +157,9 @@ class ClusterSetup {
     if (!status.ok()) return status.error();
     cluster_.status = status.value();
     const std::vector<wire::PeerSummary>& peers = cluster_.status.peers;
-    if (!voice_.is_quiet())
+    if (cli::wants_json())
+      (void)cli::print(views::peers_json(cluster_.status));
+    else if (!voice_.is_quiet())
       (void)cli::print(client::peers_text(peers, {posix::wall_clock(), cli::terminal_width()},
                                           peers.size() > 1, true));
     return success();

@@ -99,7 +99,8 @@ Status join_as_ephemeral(auth::JoinTicket ticket, peer::PeerOptions& options,
   const auto join = [&] { return join_with(ticket, true, {}, folders, client::Voice(true), true); };
   const auto may_pass = [](const Result<MemberRecord>& result) {
     return !result.ok() &&
-           (result.error().code == Code::not_found || result.error().code == Code::busy);
+           (result.error().code == Code::not_found || result.error().code == Code::unreachable ||
+            result.error().code == Code::busy);
   };
   Result<MemberRecord> member = join();
   if (may_pass(member))

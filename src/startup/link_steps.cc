@@ -20,7 +20,8 @@ Result<std::string> try_to_join(const config::Folders& folders, const std::strin
   const client::Voice quiet(true);
   const Result<MemberRecord> joined = join_with(ticket.value(), false, {}, folders, quiet);
   if (joined.ok()) return std::string();
-  if (joined.error().code != Code::not_found) return joined.error();
+  if (joined.error().code != Code::not_found && joined.error().code != Code::unreachable)
+    return joined.error();
   return "unreachable " + joined.error().message;
 }
 

@@ -200,6 +200,7 @@ Status install(cli::ParsedOptions options, std::span<const cli::OptionRow> rows)
     Result<cli::ParsedOptions> running = running_options(pid, rows, directory);
     if (!running.ok()) return running.error();
     options = std::move(running).value();
+    options.values.erase("json");
   }
   // With --join no key is created, so a missing one is an error.
   const Result<Service> service =

@@ -130,7 +130,7 @@ TEST_CASE("a key and nobody who answers is an error with what was tried") {
   home.configure("\"no-such-host.invalid\"");
   const auto found = home.find();
   REQUIRE_FALSE(found.ok());
-  CHECK(found.error().code == Code::not_found);
+  CHECK(found.error().code == Code::unreachable);
   CHECK(has(found.error(), "no-such-host.invalid"));
   CHECK(has(found.error(), "cluster.key"));
   CHECK(has(found.error(), "--local"));

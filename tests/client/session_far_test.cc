@@ -177,7 +177,7 @@ TEST_CASE("when all are gone the wait ends with their names") {
   peer.stop();
   const auto answer = session.value()->do_it(wire::AskHealth{});
   REQUIRE_FALSE(answer.ok());
-  CHECK(answer.error().code == Code::not_found);
+  CHECK(answer.error().code == Code::unreachable);
   CHECK(answer.error().message.find(where) != std::string::npos);
 }
 

@@ -208,7 +208,7 @@ TEST_CASE("a peer that is gone for good ends the wait with the job's name") {
   peer.reset();
   const auto answer = session.value()->do_it(wire::AskHealth{});
   REQUIRE_FALSE(answer.ok());
-  CHECK(answer.error().code == Code::not_found);
+  CHECK(answer.error().code == Code::unreachable);
   CHECK(answer.error().message.find("gpl attach 12") != std::string::npos);
 }
 

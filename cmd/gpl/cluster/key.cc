@@ -92,7 +92,7 @@ int print_key(const Key& key) {
   if (::isatty(STDOUT_FILENO) != 0)
     complain("keep the line below secret: anyone who has it can " +
              what_its_holder_can(key.role()));
-  return print(key.text() + "\n");
+  return print_result("key", key.text() + "\n");
 }
 
 /// This machine's own, or with a role the one that is derived from it.
@@ -246,6 +246,7 @@ int do_key(Call& call) {
   const std::string& what = call.options.rest.front();
   const auto failed = [](const Error& error) {
     complain("key: " + error.message);
+    report_failure(error);
     return 1;
   };
   const Result<config::Folders> folders = own_folders();

@@ -42,7 +42,6 @@ constexpr OptionRow pool_rows[] = {
     {"gpu-resource", Kind::value, "NAME",
      "Kubernetes:", "resource that --gpus requests (default: nvidia.com/gpu)"},
     {"force", Kind::flag, "", "Options:", "with remove: stop and requeue running jobs"},
-    {"json", Kind::flag, "", "Options:", "with list: print JSON"},
     {"quiet", Kind::flag, "", "Options:", "do not confirm a change"},
     peers_row,
 };
@@ -126,7 +125,7 @@ std::string pool_fault(const ParsedOptions& options) {
            ": expected add, list, logs, pause, resume or remove";
   for (const OptionRow& row : pool_rows) {
     if (!options.has(row.name) || row.name == "quiet" || row.name == "peers") continue;
-    const std::string owner = row.name == "force" ? "remove" : row.name == "json" ? "list" : "add";
+    const std::string owner = row.name == "force" ? "remove" : "add";
     if (owner != action)
       return "--" + std::string(row.name) + " applies only to 'gpl pool " + owner + "'";
   }
@@ -176,7 +175,7 @@ int print_pool_logs(Call& call, const PoolRecord& pool) {
   if (!logs.ok()) return complain_of_answer(logs.error(), *call.session);
   std::string text = logs.value().text;
   if (!pool.last_error.empty()) text += "==> last failed start <==\n" + pool.last_error;
-  if (!text.empty()) return print(printable_lines(text));
+  if (!text.empty() || wants_json()) return print_result("text", printable_lines(text));
   call.voice.say("no worker of pool " + pool.definition.name + " has started yet");
   return 0;
 }

@@ -119,7 +119,9 @@ std::string action_fault(const ParsedOptions& options, bool lends) {
   if (options.rest.size() > 1 || (action != "stop" && action != "restart" && !installs))
     return "unexpected argument: " + shell_words(options.rest) + ". Expected stop or restart" +
            (lends ? ", or install or uninstall" : "");
-  if (action != "install") return options.values.empty() ? "" : action + " takes no options";
+  if (action != "install")
+    return options.values.size() == options.values.count("json") ? ""
+                                                                 : action + " takes no options";
   return options.has("ephemeral") ? "an --ephemeral worker cannot be installed" : "";
 }
 
@@ -134,7 +136,8 @@ std::string worker_fault(const ParsedOptions& options) {
   return action_fault(options, true);
 }
 
-int control(const ParsedOptions& options, bool lends) {
+int control(ParsedOptions options, bool lends) {
+  options.values.erase("json");  // The others are stored for later starts.
   if (options.has("ephemeral")) return startup::start_ephemeral(options);
   if (options.rest.empty()) return startup::start_worker(options, lends);
   if (options.rest.front() == "install") return startup::install_worker(options, worker_rows);

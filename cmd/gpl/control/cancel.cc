@@ -39,9 +39,10 @@ int cancel(Call& call) {
   const auto question = [](const client::ChosenJob& job) -> wire::Question {
     return wire::CancelJob{job.job.id, job.tasks, true};
   };
+  report_list("jobs");
   const int code = change_each(
       session, call.jobs, question, [&](const client::ChosenJob& job, const wire::Answer&) {
-        if (!job.job.ended_at) return cancelled.push_back(job);
+        if (!job.job.ended_at) return report_job(cancelled.emplace_back(job));
         call.voice.say(
             name_of_job(job.job.id) + " has already ended" +
             (job.job.outcome && !job.tasks ? ": " + client::outcome_words(*job.job.outcome) : ""));

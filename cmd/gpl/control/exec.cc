@@ -7,6 +7,7 @@
 #include "commands.h"
 #include "gpl/client/exec_run.h"
 #include "gpl/client/local_terminal.h"
+#include "gpl/views/json.h"
 
 namespace gpl::cmd {
 namespace {
@@ -78,7 +79,8 @@ int exec(Call& call) {
       !job.value().tasks && description && tasks_of(description->shape).first != TaskId{})
     job.value().tasks = tasks_of(description->shape);
   client::OutputTargets targets;
-  targets.out_closed = (call.closed_stdio >> STDOUT_FILENO & 1U) != 0;
+  if (wants_json()) targets.out = STDERR_FILENO;
+  targets.out_closed = !wants_json() && (call.closed_stdio >> STDOUT_FILENO & 1U) != 0;
   Result<int> code = client::exec_in_task(
       *call.session,
       {job.value().job.id,
@@ -86,7 +88,9 @@ int exec(Call& call) {
        {words.begin() + 1, words.end()},
        reading_of(call.options)},
       targets, call.voice);
-  return code.ok() ? code.value() : complain_of(code.error(), exit_failed);
+  if (!code.ok()) return complain_of(code.error(), exit_failed);
+  if (wants_json()) (void)print(to_text({{"schema", 1}, {"exit_status", code.value()}}));
+  return code.value();
 }
 
 }  // namespace

@@ -41,9 +41,10 @@ int ask_each(Call& call, const char* command,
              const std::function<wire::Question(JobId)>& question) {
   if (Status whole = require_whole_jobs(command, call.jobs); !whole.ok())
     return usage_error(command, whole.error().message);
+  report_list("jobs");
   return change_each(
       *call.session, call.jobs, [&](const client::ChosenJob& job) { return question(job.job.id); },
-      [](const client::ChosenJob&, const wire::Answer&) {});
+      report_job);
 }
 
 int hold(Call& call) {

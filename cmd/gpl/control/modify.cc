@@ -145,6 +145,7 @@ int modify(Call& call) {
   const auto hold = [](const client::ChosenJob& job) { return wire::HoldJob{job.job.id}; };
   const auto release = [](const client::ChosenJob& job) { return wire::ReleaseJob{job.job.id}; };
   const int held = change_each(*call.session, to_hold, hold, ignore);
+  report_list("jobs");
   const int changed = change_each(
       *call.session, call.jobs,
       [&](const client::ChosenJob& job) {
@@ -152,7 +153,7 @@ int modify(Call& call) {
                                adds_time(call.options) ? added_to(job.job, change) : change,
                                call.options.has("lock")};
       },
-      ignore);
+      report_job);
   return std::max({held, changed, change_each(*call.session, to_hold, release, ignore)});
 }
 

@@ -13,6 +13,7 @@
 #include "gpl/posix/file.h"
 #include "gpl/posix/process_info.h"
 #include "gpl/slurm/runtime/batch_script.h"
+#include "gpl/views/json.h"
 
 namespace gpl::cmd {
 namespace {
@@ -37,15 +38,19 @@ Exit code: the command's own; 255 if the node is unreachable; 2 usage error.
 int end_alike(const char* who, const Result<int>& status, int of_error) {
   if (!status.ok()) {
     complain(who + (": " + status.error().message));
+    report_failure(status.error());
     return of_error;
   }
   int wait_status = status.value();  // The macros of macOS need a mutable variable.
-  if (!WIFSIGNALED(wait_status)) return WEXITSTATUS(wait_status);
+  const int code =
+      WIFSIGNALED(wait_status) ? 128 + WTERMSIG(wait_status) : WEXITSTATUS(wait_status);
+  if (wants_json()) (void)print(to_text({{"schema", 1}, {"exit_status", code}}));
+  if (wants_json() || !WIFSIGNALED(wait_status)) return code;
   const rlimit no_core{0, 0};
   ::setrlimit(RLIMIT_CORE, &no_core);
   ::signal(WTERMSIG(wait_status), SIG_DFL);
   ::raise(WTERMSIG(wait_status));
-  return 128 + WTERMSIG(wait_status);
+  return code;
 }
 
 int run_remote_shell(const std::vector<std::string>& words, bool is_for_launcher) {
@@ -63,7 +68,14 @@ int run_remote_shell(const std::vector<std::string>& words, bool is_for_launcher
       255);
 }
 
-int remote_shell(Call& call) { return run_remote_shell(call.options.rest, false); }
+int remote_shell(Call& call) {
+  if (!wants_json()) return run_remote_shell(call.options.rest, false);
+  const posix::Fd out(::dup(STDOUT_FILENO));
+  ::dup2(STDERR_FILENO, STDOUT_FILENO);
+  const int code = run_remote_shell(call.options.rest, false);
+  ::dup2(out.get(), STDOUT_FILENO);
+  return code;
+}
 
 /// ROWS COLUMNS COMMAND...
 int play_terminal(Call& call) {

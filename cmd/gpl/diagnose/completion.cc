@@ -391,9 +391,9 @@ int print_completions(Call& call) {
   const std::vector<std::string>& rest = call.options.rest;
   if (rest.size() != 1)
     return usage_error("completion", "expected one shell name: bash, zsh or fish");
-  if (rest.front() == "bash") return print(bash_script);
-  if (rest.front() == "zsh") return print(zsh_script);
-  if (rest.front() == "fish") return print(fish_script);
+  if (rest.front() == "bash") return print_result("text", bash_script);
+  if (rest.front() == "zsh") return print_result("text", zsh_script);
+  if (rest.front() == "fish") return print_result("text", fish_script);
   return usage_error("completion", "unsupported shell '" + printable(rest.front()) +
                                        "': expected bash, zsh or fish");
 }

@@ -95,13 +95,14 @@ int python_package(Call& call) {
     const Result<config::Folders> folders = own_folders();
     const Result<std::string> site =
         folders.ok() ? python::package_site(folders.value().state) : folders.error();
-    return site.ok() ? print(site.value() + "\n") : complain_for("python", site.error(), 1);
+    return site.ok() ? print_result("path", site.value() + "\n")
+                     : complain_for("python", site.error(), 1);
   }
   const Result<std::string> site = site_to_install_in();
   const Status installed = site.ok() ? install_if_supported(site.value()) : site.error();
   if (!installed.ok()) return complain_for("python", installed.error(), 1);
   call.voice.say("installed gpulayer in " + site.value());
-  return 0;
+  return wants_json() ? print_result("path", site.value()) : 0;
 }
 
 std::string python_fault(const ParsedOptions& options) {

@@ -29,7 +29,7 @@ namespace gpl::cmd {
 namespace {
 
 constexpr OptionRow wal_rows[] = {
-    {"json", Kind::flag, "", "Options:", "with dump: print one JSON object per record"},
+    {"json", Kind::flag, "", "Options:", "print JSON; with dump, one object per record"},
 };
 
 constexpr const char* wal_help_head =
@@ -240,6 +240,10 @@ int check(const std::string& path, const std::string& before) {
   const Status fine = log ? check_content(disk, log.value(), tally)
                           : Status(Error{log.error().code, advised(log.error(), folder.value())});
   const bool passed_over = log && !log.value().damaged_snapshots.empty();
+  (void)report_item(to_text({{"directory", path},
+                             {"verdict", !fine         ? outcome_of(fine.error())
+                                         : passed_over ? "usable"
+                                                       : "intact"}}));
   Lines lines;
   add_tally(tally, lines);
   if (log) add_state(log.value(), lines);
@@ -262,6 +266,7 @@ int check(const std::string& path, const std::string& before) {
 
 /// Says of each log whether a peer would start from it. Returns the highest exit code.
 int check_logs(const std::vector<std::string>& paths) {
+  report_list("logs");
   if (paths.size() == 1) return check(paths.front(), "");
   int code = 0;
   for (const std::string& path : paths) {
@@ -431,7 +436,7 @@ std::string wal_fault(const ParsedOptions& options) {
     return "unknown subcommand '" + printable(words[0]) + "': expected check or dump";
   if (dumps && words.size() != 2) return "dump takes one directory";
   if (words.size() < 2) return "check takes at least one directory";
-  return !dumps && options.has("json") ? "--json applies only to 'gpl wal dump'" : "";
+  return "";
 }
 
 int read_wal(Call& call) {

@@ -15,7 +15,6 @@ namespace {
 
 constexpr OptionRow data_rows[] = {
     {"on", Kind::value, "PEER", "Options:", "with rm-home: only on this machine"},
-    {"json", Kind::flag, "", "Options:", "with ls: print the list as JSON"},
     {"quiet", Kind::flag, "", "Options:", "print only IDs and errors"},
     peers_row,
 };

@@ -69,8 +69,10 @@ int forget_jobs(Call& call) {
   std::vector<client::ChosenJob> had_files;
   const auto forgotten = [&](const client::ChosenJob& job, const wire::Answer&) {
     ++freed;
+    report_job(job);
     if (has_stored_files(job.job)) had_files.push_back(job);
   };
+  report_list("jobs");
   for (JobGroup& group : groups.value()) {
     if (std::ranges::contains(group.arguments, "all"))
       std::erase_if(group.jobs, [](const client::ChosenJob& each) { return !each.job.ended_at; });

@@ -145,6 +145,7 @@ int list_job_files(Call& call) {
            (is_source           ? " source files"
             : listing.has_ended ? " output files"
                                 : " output files yet"));
+  report_failure({Code::not_found, client::last_complaint()});
   return paths.empty() ? 0 : 1;
 }
 

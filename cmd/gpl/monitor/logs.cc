@@ -7,6 +7,7 @@
 #include "gpl/client/job_log.h"
 #include "gpl/client/job_output.h"
 #include "gpl/client/left_behind.h"
+#include "gpl/views/json.h"
 
 namespace gpl::cmd {
 namespace {
@@ -56,6 +57,20 @@ std::string logs_fault(const ParsedOptions& options) {
   return both ? "--stdout and --stderr cannot be combined. Omit both to print both streams" : "";
 }
 
+/// With `follows`, each line is an object of its own, so that it can be read at once.
+bool report_line(JobId job, bool follows, const client::LogLine& line) {
+  const int code = report_item(
+      to_text({{"job", job},
+               {"task", array_task_of(line.at.task)},
+               {"stream", line.at.stream == wire::OutputStream::out ? "stdout" : "stderr"},
+               {"time_ms", or_null(line.written_at)},
+               {"text", line.text}}));
+  if (code != 0 || !follows) return code == 0;
+  const bool is_written = flush_json() == 0;
+  report_list("lines");
+  return is_written;
+}
+
 client::LogWish wish_of(const client::ChosenJob& chosen, const Call& call) {
   const ParsedOptions& options = call.options;
   client::LogWish wish = client::default_log_wish(chosen.job, chosen.tasks, call.jobs.size() > 1);
@@ -68,6 +83,9 @@ client::LogWish wish_of(const client::ChosenJob& chosen, const Call& call) {
   if (options.has("stdout")) wish.only = wire::OutputStream::out;
   if (options.has("stderr")) wish.only = wire::OutputStream::err;
   wish.targets.out_closed = (call.closed_stdio >> STDOUT_FILENO & 1U) != 0;
+  if (!wants_json()) return wish;
+  wish.timestamps = wish.names_job = wish.targets.tags_tasks = false;
+  wish.on_line = std::bind_front(report_line, wish.job, wish.follow);
   return wish;
 }
 
@@ -86,6 +104,7 @@ int print_logs(Call& call) {
       return usage_error("logs",
                          "--rank: " + name_of_job(job.job.id) + " was not run with --nodes");
   }
+  report_list("lines");
   const Result<int> code = client::read_logs(*call.session, wishes, call.voice);
   if (!code.ok()) return complain_for("logs", code.error(), 1);
   if (code.value() == 0 && (wishes.back().follow || call.jobs.back().job.failed > 0))

@@ -25,7 +25,8 @@ int print_metrics(Call& call) {
                                        [&](Result<std::string> done) { text = std::move(done); });
   const Status waited = call.session->run_until([&] { return text.has_value(); });
   if (!waited.ok()) return complain_of_answer(waited.error(), *call.session);
-  return text->ok() ? print(text->value()) : complain_of_answer(text->error(), *call.session);
+  return text->ok() ? print_result("text", text->value())
+                    : complain_of_answer(text->error(), *call.session);
 }
 
 }  // namespace

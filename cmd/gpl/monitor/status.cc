@@ -15,6 +15,7 @@
 #include "gpl/client/provenance_output.h"
 #include "gpl/client/service_status.h"
 #include "gpl/client/status_table.h"
+#include "gpl/client/task_status.h"
 #include "gpl/core/unknown_queue.h"
 #include "gpl/jobspec/job_attachments.h"
 #include "gpl/peer/identity.h"
@@ -129,6 +130,7 @@ int show_some(client::Session& session, const Call& call) {
   client::JobScope scope;
   scope.everyone = options.has("everyone");
   scope.details = options.has("search");
+  scope.whole_sweep = true;
   if (options.rest.empty()) scope.missing = &none;
   auto all = client::choose_jobs(
       session, options.rest.empty() ? std::vector<std::string>{"all"} : options.rest, scope);
@@ -211,18 +213,18 @@ int show_jobs(client::Session& session, const ParsedOptions& options) {
   client::JobScope scope;
   scope.everyone = options.has("everyone");
   scope.details = scope.records = !options.has("quiet");
+  scope.whole_sweep = true;
   Result<std::vector<client::ChosenJob>> chosen = client::choose_jobs(session, options.rest, scope);
   if (!chosen.ok()) return complain_of_answer(chosen.error(), session);
   std::vector<wire::JobSummary> jobs;
-  if (std::ranges::any_of(chosen.value(), [](const auto& each) { return each.tasks.has_value(); }))
-    client::Voice(options.has("quiet"))
-        .say("showing the whole job. For single tasks, use 'gpl wait' or 'gpl logs'");
-  for (client::ChosenJob& job : chosen.value())
-    if (jobs.empty() || jobs.back().id != job.job.id) jobs.push_back(std::move(job.job));
+  for (const client::ChosenJob& job : chosen.value())
+    if (jobs.empty() || jobs.back().id != job.job.id) jobs.push_back(job.job);
   if (scope.details) client::read_last_lines(session, jobs, 10);
   if (options.has("quiet") && !options.has("json")) return print_numbers(jobs);
   const std::vector<wire::JobResources> used = client::fetch_resources(session, jobs);
   const std::vector<Explanation> waits = explain_queued(session, jobs);
+  const Result<client::TaskStatuses> tasks = client::read_task_statuses(session, chosen.value());
+  if (!tasks.ok()) return complain_of_answer(tasks.error(), session);
   if (options.has("json")) {
     Json list = Json::array();
     for (std::size_t i = 0; i < jobs.size(); ++i) {
@@ -230,6 +232,7 @@ int show_jobs(client::Session& session, const ParsedOptions& options) {
       list.push_back(views::job_json(jobs[i]));
       list.back()["provenance"] = client::provenance_json(jobs[i]);
       list.back()["grid"] = client::grid_status_json(session, jobs[i], chosen.value());
+      list.back()["task_rows"] = client::task_status_json(tasks.value(), jobs[i].id);
       list.back()["used"] = views::resources_json(used[i], false);
       if (jobs[i].status.state == JobState::queued)
         list.back()["estimated_start_ms"] = views::estimated_start_json(waits[i]);
@@ -244,9 +247,9 @@ int show_jobs(client::Session& session, const ParsedOptions& options) {
         jobs[i], now, used[i],
         jobs.size() <= max_jobs_with_results ? client::format_call_result(session, jobs[i]) : "",
         waits[i]);
-    text += client::format_grid_status(session, jobs[i], chosen.value());
+    text += client::format_grid_status(session, jobs[i]);
   }
-  const int code = print(text);
+  const int code = print(text + client::task_status_text(tasks.value(), terminal_width()));
   if (jobs.size() == 1 && jobs.front().failed > 0)
     client::say_left_behind(session, jobs.front().id, client::Voice(false));
   return code;
@@ -282,6 +285,7 @@ int show_status(Call& call) {
         "this machine is not in a cluster. Create one with 'gpl worker --detach', or join one with "
         "'gpl key set' and 'gpl worker --join --detach'. For a queue of your own, just run 'gpl "
         "submit'");
+    report_failure({Code::unreachable, client::last_complaint()});
     return 1;
   }
   std::optional<bool> is_current;

@@ -17,6 +17,7 @@
 #include "gpl/core/text.h"
 #include "gpl/posix/clock.h"
 #include "gpl/posix/signals.h"
+#include "gpl/views/json.h"
 
 namespace gpl::cmd {
 namespace {
@@ -177,6 +178,7 @@ int top(Call& call) {
   }
   Result<wire::ClusterStatus> status = session.ask_for<wire::ClusterStatus>(wire::AskCluster{});
   if (!status.ok()) return complain_of_answer(status.error(), session);
+  if (wants_json()) return print(views::cluster_json(selection.narrow(status.value())));
   wire::ClusterLoad load = session.ask_for<wire::ClusterLoad>(wire::AskLoad{}).value_or({});
   if (const char* kind = std::getenv("TERM");
       !terminal_width() || (kind != nullptr && std::string_view(kind) == "dumb")) {

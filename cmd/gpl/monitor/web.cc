@@ -107,7 +107,8 @@ int run_web(Call& call) {
   const std::string port = std::to_string(bound.value());
   const std::string url =
       "http://127.0.0.1:" + port + "/#token=" + token.value() + fragment.value();
-  if (const int code = print(url + "\n"); code != 0) return code;
+  if (const int code = print_result("url", url + "\n"); code != 0) return code;
+  if (const int code = flush_json(); code != 0) return code;
   suggest_ssh_forward(call.voice, port);
   web::BrowserLaunch browser;
   if (!call.options.has("no-open"))

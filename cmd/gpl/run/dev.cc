@@ -153,6 +153,7 @@ int sync_session(Call& call, const wire::JobSummary& job, const dev::SshEntry& e
                  const jobspec::Surroundings& around) {
   if (Status usable = check_sync_source(call, job, around.here); !usable.ok())
     return complain_of(usable.error(), 1);
+  if (const int code = flush_json(); code != 0) return code;
   call.session->reconnect_forever();
   std::optional<Outcome> outcome;
   const auto has_ended = [&]() -> Result<bool> {

@@ -137,6 +137,7 @@ int forward_port(Call& call) {
   else
     call.voice.say("forwarding " + net::to_text(local) + " to " + target.value().title +
                    ". Press Ctrl-C to stop");
+  (void)flush_json();
   return forward_until_end(call, forward, target.value());
 }
 

@@ -42,11 +42,11 @@ constexpr const char* run_help_head =
     R"(Run a command in a private copy of this directory, stream its output, and
 download the files that it changed.
 
-  gpl run --gpus 1 -- python train.py --lr 0.1
+  gpl run --gpus 1 python train.py --lr 0.1
   gpl run --out 'out/*.mp4' --time-limit 2h -- bash transcode.sh
   gpl run -- make test
 
-Usage: gpl run [OPTIONS] -- COMMAND [ARG...]
+Usage: gpl run [OPTIONS] [--] COMMAND [ARG...]
        gpl run [OPTIONS] FILE.toml [-- ARG...]
        gpl run [OPTIONS] SCRIPT [ARG...]
 
@@ -73,7 +73,7 @@ constexpr const char* submit_help_head =
   gpl submit --after 12 --retries 2 -- ./evaluate.sh
   job=$(gpl submit --array 0-999 -- ./score.sh) && gpl wait "$job"
 
-Usage: gpl submit [OPTIONS] -- COMMAND [ARG...]
+Usage: gpl submit [OPTIONS] [--] COMMAND [ARG...]
        gpl submit [OPTIONS] FILE.toml [-- ARG...]
        gpl submit [OPTIONS] SCRIPT [ARG...]
 
@@ -192,6 +192,7 @@ int finish_attached(client::Session& session, const JobSpec& spec,
     }
   }
   (void)print(format_run_report(spec, report));
+  (void)flush_json();
   return report.exit_status;
 }
 
@@ -295,6 +296,13 @@ std::optional<int> report_skipped(const jobspec::JobRequest& request, const clie
              : 0;
 }
 
+int show_plan(client::Session& session, std::span<const OptionRow> table,
+              const jobspec::JobRequest& asked, const jobspec::Surroundings& around,
+              const client::Voice& voice) {
+  const Result<std::string> text = jobspec::dry_run_text(session, table, asked, around, voice);
+  return text.ok() ? print(text.value()) : complain_of(text.error(), exit_failed);
+}
+
 int run(Call& call) {
   if (call.options.has("trust-project")) {
     if (Status saved = jobspec::trust_project(call.voice); !saved.ok())
@@ -334,11 +342,8 @@ int run(Call& call) {
   Result<client::SubmissionRequest> request = jobspec::submission_of(asked, folders, here);
   if (!request.ok()) return complain_of(request.error(), exit_failed);
   jobspec::warn_of_ignored_options(asked, jobspec::RunMode::attached);
-  if (asked.options.has("dry-run") && !asked.options.has("explain")) {
-    const Result<std::string> text =
-        jobspec::dry_run_text(session, jobspec::run_options, asked, around.value(), voice);
-    return text.ok() ? print(text.value()) : complain_of(text.error(), exit_failed);
-  }
+  if (asked.options.has("dry-run") && !asked.options.has("explain"))
+    return show_plan(session, jobspec::run_options, asked, around.value(), voice);
   request.value().listing = std::move(listing);
   JobDescription& job = request.value().job;
   if (!is_plain && !asked.options.has("notify")) job.notify = configuration.notify;
@@ -383,6 +388,16 @@ int run(Call& call) {
   return finish_attached(session, asked.job.spec, report, asked.options);
 }
 
+int plan_submission(jobspec::JobRequest& asked, const client::Voice& voice) {
+  const Result<jobspec::Surroundings> around = jobspec::look_around();
+  if (!around.ok()) return complain_of(around.error(), exit_failed);
+  const auto session = open_session(asked.options, voice, client::QueueUse::create);
+  if (!session.ok()) return complain_of(session.error(), exit_failed);
+  jobspec::size_batch_job(*session.value(), asked, asked.job, voice);
+  jobspec::warn_of_ignored_options(asked, jobspec::RunMode::detached);
+  return show_plan(*session.value(), jobspec::submit_options, asked, around.value(), voice);
+}
+
 int submit(Call& call) {
   Result<jobspec::JobRequest> asked =
       jobspec::read_job_request("submit", jobspec::submit_options, call.options);
@@ -390,6 +405,7 @@ int submit(Call& call) {
   const ParsedOptions& options = asked.value().options;
   const client::Voice voice(options.has("quiet"));  // a job file may say so
   if (const std::optional<int> code = report_skipped(asked.value(), voice)) return *code;
+  if (options.has("dry-run")) return plan_submission(asked.value(), voice);
   const Result<jobspec::SubmittedJob> job = jobspec::submit_request(asked.value(), voice);
   if (!job.ok()) return complain_of(job.error(), exit_failed);
   if (options.has("json"))

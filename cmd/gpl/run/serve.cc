@@ -20,7 +20,7 @@ constexpr const char* serve_help_head =
   gpl serve --name llm --gpus 1 --ready /health -- llama-server --port {port}
   gpl forward llm 8000              connect localhost:8000 to the service
 
-Usage: gpl serve --name NAME [OPTIONS] -- COMMAND [ARG...]
+Usage: gpl serve --name NAME [OPTIONS] [--] COMMAND [ARG...]
        gpl serve [OPTIONS] FILE.toml
 
 Without a cluster, this starts a private queue on this machine. gpl picks a
@@ -77,6 +77,7 @@ int start_service(Call& call) {
                              : options.has("detach") ? std::to_string(job.value) + "\n"
                                                      : "";
   if (const int code = print(number, exit_failed); code != 0 || options.has("detach")) return code;
+  if (const int code = flush_json(); code != 0) return code;
 
   session->set_job(job);
   const Result<client::ServiceStart> start = client::await_service(*session, job, voice);

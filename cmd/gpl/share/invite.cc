@@ -97,7 +97,7 @@ int do_invite(Call& call) {
         "warning: the jobs of " + invite.name +
         " will run in your account wherever you have started a worker, and can read and "
         "change your files there. The system worker prevents that: see gpl-worker(1)");
-  return print(ticket.value().text() + "\n");
+  return print_result("ticket", ticket.value().text() + "\n");
 }
 
 }  // namespace

@@ -12,6 +12,7 @@
 #include "gpl/core/user_text.h"
 #include "gpl/posix/error.h"
 #include "gpl/startup/enrolment.h"
+#include "gpl/views/json.h"
 
 namespace gpl::cmd {
 namespace {
@@ -101,6 +102,7 @@ std::string format_earlier_route(const config::Folders& folders) {
 int do_join(Call& call) {
   const auto failed = [](const Error& error) {
     complain("join: " + error.message);
+    report_failure(error);
     return 1;
   };
   const Result<config::Folders> folders = own_folders();
@@ -126,6 +128,8 @@ int do_join(Call& call) {
   if (member.role == MemberRole::admin)
     line += ". To add this machine if no worker runs here yet, run " + start;
   call.voice.say(line);
+  report("name", to_text(Json(member.name)));
+  report("role", to_text(Json(enumerator_name(member.role))));
   if (!earlier_route.empty()) complain(earlier_route);
   if (!member.is_machine()) client::report_private_queue(folders.value(), call.voice);
   if (const auto own = config::read_membership(folders.value().state).value_or(std::nullopt);

@@ -44,7 +44,7 @@ struct ParsedOptions {
   void add(const ParsedOptions& more);
 };
 
-/// The rows of a command and, behind all that do not say where to ask, --help, which each has.
+/// The rows of a command and, behind all that do not say where to ask, --json and --help.
 std::vector<OptionRow> with_help(std::span<const OptionRow> table);
 
 /// Where options may stand.

@@ -6,12 +6,16 @@
 #include <string_view>
 #include <vector>
 
+#include "gpl/cli/json_output.h"
 #include "gpl/client/voice.h"
 
 namespace gpl::cli {
 
 /// Writes `text` to standard output. Returns an exit code: 0; 141 when the reader is gone, as for a
 /// program that SIGPIPE ended; `failed` when it cannot be written, with a word on standard error.
+int write_output(std::string_view text, int failed);
+
+/// Prints a command's result with `write_output`, or passes it to `hold_json` under --json.
 int print(std::string_view text, int failed = 1);
 
 /// Says on standard error what went wrong, "gpl: " in front, made printable. `words` may be several

@@ -83,6 +83,9 @@ int change_each(client::Session& session, const std::vector<client::ChosenJob>& 
                 const std::function<wire::Question(const client::ChosenJob&)>& question,
                 const std::function<void(const client::ChosenJob&, const wire::Answer&)>& done);
 
+/// Passes the job to `report_item`. It can serve as the `done` of `change_each`.
+void report_job(const client::ChosenJob& job, const wire::Answer& = {});
+
 /// Code::invalid when one of them is a task: `command` takes whole jobs.
 Status require_whole_jobs(const std::string& command, const std::vector<client::ChosenJob>& jobs);
 

@@ -7,6 +7,12 @@
 
 namespace gpl::client {
 
+struct LogLine {
+  wire::Position at;
+  Instant written_at;
+  std::string text;  ///< without its newline
+};
+
 /// What of a job's output is read.
 struct LogWish {
   JobId job;
@@ -21,6 +27,8 @@ struct LogWish {
   bool timestamps = false;
   bool names_job = false;    ///< in front of each line: it is one of several
   bool is_per_task = false;  ///< `tail` counts for each task, and the lines are ordered by task
+  /// Takes each line in place of `targets`. Returns false to stop.
+  std::function<bool(const LogLine&)> on_line = {};
 };
 
 /// Selects the streams and tags that suit the job, which should be listed with details.

@@ -32,6 +32,9 @@ class Voice {
   int to_;
 };
 
+/// This thread's latest error or warning. It explains a failure that has no Error.
+std::string& last_complaint();
+
 using gpl::printable;
 using gpl::shell_words;
 

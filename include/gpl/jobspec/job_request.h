@@ -88,6 +88,11 @@ Result<cli::ParsedOptions> parse_job_file(std::string_view text, const std::stri
                                           bool is_service = false,
                                           const std::vector<std::string>& arguments = {});
 
+bool is_job_file(const std::string& path);
+
+/// Whether the file is named *.sbatch or *.slurm, or has an #SBATCH line.
+bool is_batch_script(const std::string& path);
+
 /// Makes a request of the options and words given to `gpl COMMAND`, with those of the job file
 /// or batch script among them in front. Errors begin with the command's name, or the file's.
 Result<JobRequest> read_job_request(const std::string& command,

@@ -30,7 +30,7 @@ class LogReading {
         follow_{wish.job, wish.tasks, {}, wish.follow && !wish.tail} {
     if (wish.tail) follow_.last_bytes = first_tail_bytes;
     if (wish.follow) queue_.emplace(session, wish.job, true, voice);
-    if (wish.tail || wish.since || wish.timestamps || wish.names_job) {
+    if (wish.tail || wish.since || wish.timestamps || wish.names_job || wish.on_line) {
       lines_.emplace(wish, bar, voice);
     } else {
       bytes_.emplace(

@@ -460,13 +460,14 @@ Result<std::unique_ptr<Session>> find_cluster(const ClusterChoice& choice,
     chosen.peers = std::move(peers).value();
   }
   Found found = Search(chosen, folders, voice).find();
+  if (is_nobody(found)) return Error{Code::unreachable, found.error().message};
   if (!found.ok() || found.value() != nullptr) return found;
   if (choice.queue != QueueUse::create) return open_queue();
   const std::string cluster = preferred_cluster(folders);
   if (cluster.empty()) return open_queue();
   if (config::system_worker_access() == config::SystemWorkerAccess::denied)
     return Error{Code::denied, config::system_worker_access_hint()};
-  return Error{Code::not_found,
+  return Error{Code::unreachable,
                cluster + ", but this machine has no cluster key. Run 'gpl key set' or 'gpl join'"};
 }
 
@@ -481,8 +482,8 @@ Result<std::unique_ptr<Session>> need_cluster(const ClusterChoice& choice,
   if (!session.ok() || session.value() != nullptr) return session;
   if (!choice.local && config::system_worker_access() == config::SystemWorkerAccess::denied)
     return Error{Code::denied, config::system_worker_access_hint()};
-  if (choice.local) return Error{Code::not_found, "you have no private queue on this machine"};
-  return Error{Code::not_found,
+  if (choice.local) return Error{Code::unreachable, "you have no private queue on this machine"};
+  return Error{Code::unreachable,
                "this machine is not in a cluster. Create one with 'gpl worker --detach', or join "
                "one with 'gpl key set' and 'gpl worker --join --detach'. If you have a ticket, run "
                "'gpl join'. On a login node, use 'gpl coordinator --detach'. To use a server, run "

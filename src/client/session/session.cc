@@ -633,6 +633,8 @@ void Session::disconnected() {
 }
 
 void Session::give_up(Error error) {
+  // Before the first connection, the search for a cluster continues at the next place.
+  if (error.code == Code::not_found && connections_ > 0) error.code = Code::unreachable;
   if (!lost_) lost_ = std::move(error);
   greeted_ = false;
   listening_.cancel();

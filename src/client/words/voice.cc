@@ -10,14 +10,22 @@
 #include "gpl/posix/file.h"
 
 namespace gpl::client {
-void Voice::say(std::string_view line) const {
-  if (!quiet_) complain(line);
+
+std::string& last_complaint() {
+  thread_local std::string line;
+  return line;
 }
 
-void Voice::complain(std::string_view line) const {
+void Voice::say(std::string_view line) const {
+  if (quiet_) return;
   termios modes;
   const bool is_raw = ::tcgetattr(to_, &modes) == 0 && (modes.c_oflag & OPOST) == 0;
   (void)posix::write_all(to_, "gpl: " + printable(line) + (is_raw ? "\r\n" : "\n"));
+}
+
+void Voice::complain(std::string_view line) const {
+  Voice(false, to_).say(line);
+  last_complaint() = line;
 }
 
 std::optional<std::string> Voice::prompt(std::string_view question) const {

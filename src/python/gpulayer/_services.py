@@ -50,11 +50,10 @@ def forward(target: str | int | Job, port: int | str = 0, *, remote_port: int | 
                                                               start_new_session=True) as process:
         try:
             assert process.stdout is not None
-            line = process.stdout.readline()
-            if not line:
+            bound = json.loads(process.stdout.readline() or "{}")
+            if "port" not in bound:
                 errors.seek(0)
                 raise Error(errors.read().decode(errors="replace").strip())
-            bound = json.loads(line)
             yield Endpoint(bound["host"], bound["port"], Job(bound["job"])._through(peers))
         finally:
             process.kill()
