@@ -102,6 +102,7 @@ def test_bash_offers_files_to_the_command(place):
 
 def test_bash_offers_no_option_of_gpl_to_the_command(place):
     assert offered_by_bash(place, "gpl", "run", "--", "cat", "--st") == set()
+    assert offered_by_bash(place, "gpl", "run", "cat", "--st") == set()
 
 
 def test_bash_leaves_the_command_to_its_own_completion(place):

@@ -365,6 +365,10 @@ void complete(Candidates& to, const Command& command, Words words) {
       return to.ask_shell("command " + std::to_string(at + 2));
     asks = row_of(command.options, word);
     if (!word.starts_with("-")) plain.push_back(word);
+    // bash also splits an option's value at =, : and @.
+    if (runs && plain.size() == 1 && plain[0] == word && word.find_first_of("=:@") != 0 &&
+        !jobspec::is_job_file(word) && !jobspec::is_batch_script(word))
+      return to.ask_shell("command " + std::to_string(at + 1));
     if (command.takes == Takes::job_and_command && !plain.empty()) {
       const bool dashes = at + 1 < before.size() && before[at + 1] == "--";
       return to.ask_shell("command " + std::to_string(at + (dashes ? 3 : 2)));
