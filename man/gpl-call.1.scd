@@ -34,6 +34,10 @@ The job, file and resource options of *gpl-run*(1) apply, except *--stdin*, *--t
 	numpy for _.npy_, JSON for _.json_, and pickle for _.pkl_ and _.pickle_. With any
 	other suffix, bytes are written unchanged and other values are pickled.
 
+*--json*
+	Print an object with the value as *result*, unless *--result* is given. An exception is an
+	*error* whose message is the traceback.
+
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).
 

@@ -46,6 +46,10 @@ cannot be combined with *--wait*. See *gpl-serve*(1).
 *--peers* _HOST_[:_PORT_],...
 	Connect through these peers. See *--peers* in *gpl-run*(1).
 
+*--json*
+	Print the list *jobs* of those that were cancelled. Each has *job*, and *tasks* with the
+	first and last task if only some were selected.
+
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).
 

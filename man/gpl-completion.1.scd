@@ -20,6 +20,9 @@ upgrade. Installing *gpl* puts the scripts in the shells' standard locations.
 
 # OPTIONS
 
+*--json*
+	Print the script as the string *text*.
+
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).
 

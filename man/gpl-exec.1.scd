@@ -44,6 +44,10 @@ Options must come before _JOB_.
 *--peers* _HOST_[:_PORT_],...
 	Connect through these peers. See *--peers* in *gpl-run*(1).
 
+*--json*
+	Print an object with the command's *exit_status* at the end. Its standard output goes to
+	standard error.
+
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).
 

@@ -40,6 +40,9 @@ _JOB_ has the same forms as in *gpl-get*(1). *all* skips jobs that have not ende
 *--peers* _HOST_[:_PORT_],...
 	Connect through these peers. See *--peers* in *gpl-run*(1).
 
+*--json*
+	Print the list *jobs* of those that were forgotten, each with *job*.
+
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).
 

@@ -6,7 +6,7 @@ gpl-init - set up a cluster on your servers through ssh
 
 # SYNOPSIS
 
-*gpl init* [_OPTIONS_] [*ssh://*[_USER_*@*]_HOST_[*:*_PORT_]...]
+*gpl init* [_OPTIONS_] [[*ssh://*][_USER_*@*]_HOST_[*:*_PORT_]...]
 
 # DESCRIPTION
 
@@ -169,6 +169,10 @@ neither; see *gpl*(1). On the first host, it becomes the cluster.
 
 *--quiet*
 	Print only warnings and errors.
+
+*--json*
+	Print the cluster's machines, as *gpl peers --json* does. With *--remove*, report only
+	success or failure.
 
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).

@@ -92,6 +92,9 @@ letter or digit. A cluster has at most 4,096 devices and machines, and 1,024 unu
 *--peers* _HOST_[:_PORT_][,...]
 	Connect through these peers. See *gpl*(1).
 
+*--json*
+	Print the ticket as the string *ticket*.
+
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).
 

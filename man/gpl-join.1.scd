@@ -43,6 +43,9 @@ name. On any other peer, that makes the jobs of the peer's account yours.
 *--peers* _HOST_[:_PORT_][,...]
 	Another address of the peer that issued the ticket.
 
+*--json*
+	Print the new member's *name* and *role*.
+
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).
 

@@ -81,6 +81,10 @@ permissions of a Unix socket, and ownership by user ID.
 *--peers* _HOST_[:_PORT_][,...]
 	With *rotate*, connect through these peers.
 
+*--json*
+	With *show* and *derive*, print the key as the string *key*. Otherwise report only success
+	or failure.
+
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).
 

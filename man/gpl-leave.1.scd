@@ -67,6 +67,9 @@ kept, the command fails and deletes nothing. An interrupted command can be repea
 *--quiet*
 	Print only errors and warnings.
 
+*--json*
+	Print an object that reports success or failure. See JSON in *gpl*(1).
+
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).
 

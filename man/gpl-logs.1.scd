@@ -109,6 +109,11 @@ printed if they are available.
 *--peers* _HOST_[:_PORT_],...
 	Connect through these peers. See *--peers* in *gpl-run*(1).
 
+*--json*
+	Print the list *lines*. Each has *job*, *task*, *stream* (stdout or stderr), *time_ms* and
+	*text*, which is the line's last state without its newline. With *--follow*, print such an
+	object for each line, and one without lines at the end.
+
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).
 

@@ -41,6 +41,9 @@ The job, file and resource options of *gpl-run*(1) apply, except *--stdin*, *--t
 	Make no calls, and exit with 2, if a line starts with {, [ or " and is not valid JSON,
 	or is a comment or a Markdown fence among JSON objects.
 
+*--json*
+	Print one object with the list *results*. It also has *error* if a call has failed.
+
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).
 

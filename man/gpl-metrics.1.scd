@@ -22,6 +22,9 @@ _NAME_/_ID_.
 *--peers* _HOST_[:_PORT_],...
 	Connect to these peers. See *gpl-run*(1).
 
+*--json*
+	Print the metrics as the string *text*.
+
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).
 

@@ -216,6 +216,7 @@ which is usual after an eviction.
 	and its engine does not respond, delete it without cancelling its allocations.
 
 *--json*
+	With *logs*, print the string *text*.
 	With *list*, print an object with *schema* and the list *pools*. A pool has *name*,
 	*engine*, *state* (active, paused or removing), *peer*, *min*, *max*, *time_limit_ms*,
 	*idle_timeout_ms*, the counts *up*, *queued* and *failures*, the messages *last_event*,

@@ -48,6 +48,9 @@ makes the calls. Workers use their own copy. The package needs Python 3.8 or new
 *--peers* _HOST_[:_PORT_],...
 	With *--serve*, *--result*, *--locate* or *--await*, connect through these peers.
 
+*--json*
+	Print the package's directory as the string *path*.
+
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).
 

@@ -30,6 +30,9 @@ that have not ended. See JOBS in *gpl*(1).
 *--peers* _HOST_[:_PORT_],...
 	Connect through these peers. See *--peers* in *gpl-run*(1).
 
+*--json*
+	Print the list *jobs* of those that were released, each with *job*.
+
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).
 

@@ -41,6 +41,9 @@ The command refuses to revoke a machine if no majority of the voters would remai
 *--peers* _HOST_[:_PORT_][,...]
 	Connect through these peers. See *gpl*(1).
 
+*--json*
+	Print an object that reports success or failure. See JSON in *gpl*(1).
+
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).
 

@@ -23,6 +23,10 @@ ssh options.
 
 # OPTIONS
 
+*--json*
+	Print an object with the command's *exit_status* at the end. Its standard output goes to
+	standard error.
+
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).
 

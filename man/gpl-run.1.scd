@@ -6,7 +6,7 @@ gpl-run - run a command as a job and wait for it
 
 # SYNOPSIS
 
-*gpl run* [_OPTIONS_] *--* _COMMAND_ [_ARG_...]++
+*gpl run* [_OPTIONS_] [*--*] _COMMAND_ [_ARG_...]++
 *gpl run* [_OPTIONS_] _FILE.toml_ [*--* _ARG_...]++
 *gpl run* [_OPTIONS_] _SCRIPT_ [_ARG_...]
 
@@ -16,7 +16,10 @@ gpl-run - run a command as a job and wait for it
 output. When the command ends, *gpl run* downloads what it has changed, and exits
 with the command's exit code.
 
-The arguments after *--* are passed unchanged, without a shell; only *--forward* replaces
+The options of *gpl* end at _COMMAND_. The *--* before it is needed only if _COMMAND_ looks like
+a job file or a batch script, or if it is not installed here and has a *--* of its own.
+
+The arguments are passed unchanged, without a shell; only *--forward* replaces
 *{port}* in them. _COMMAND_ is looked up on the job's PATH. If it contains a slash, it
 is a path relative to the job's directory.
 

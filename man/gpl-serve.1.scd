@@ -6,7 +6,7 @@ gpl-serve - run a server as a service that is kept running
 
 # SYNOPSIS
 
-*gpl serve --name* _NAME_ [_OPTIONS_] *--* _COMMAND_ [_ARG_...]++
+*gpl serve --name* _NAME_ [_OPTIONS_] [*--*] _COMMAND_ [_ARG_...]++
 *gpl serve* [_OPTIONS_] _FILE.toml_
 
 # DESCRIPTION

@@ -39,6 +39,9 @@ project files. Their *--version* prints the version of Slurm that they follow.
 *--quiet*
 	Print only errors.
 
+*--json*
+	Print an object that reports success or failure. See JSON in *gpl*(1).
+
 *-h*, *--help*
 	Print the help.
 

@@ -6,7 +6,7 @@ gpl-submit - queue a job and print its number
 
 # SYNOPSIS
 
-*gpl submit* [_OPTIONS_] *--* _COMMAND_ [_ARG_...]++
+*gpl submit* [_OPTIONS_] [*--*] _COMMAND_ [_ARG_...]++
 *gpl submit* [_OPTIONS_] _FILE.toml_++
 *gpl submit* [_OPTIONS_] _SCRIPT_ [_ARG_...]
 
@@ -43,6 +43,9 @@ _SCRIPT_ is a Slurm batch script with #SBATCH lines; see *gpl-sbatch*(7).
 
 *--peers* _HOST_[:_PORT_],...
 	Connect through these peers. See *--peers* in *gpl-run*(1).
+
+*--dry-run*
+	Show which files would be uploaded, as *gpl run --dry-run* does, and queue nothing.
 
 *--json*
 	Print the job number as {"schema": 1, "job": 12}.

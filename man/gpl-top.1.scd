@@ -105,6 +105,9 @@ reason.
 *--peers* _HOST_[:_PORT_],...
 	Connect to these peers. See *gpl-run*(1).
 
+*--json*
+	Print the object of *gpl status --json* once.
+
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).
 

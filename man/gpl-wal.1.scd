@@ -42,7 +42,9 @@ check again.
 # OPTIONS
 
 *--json*
-	With *dump*, print one JSON object per record, followed by a summary object.
+	With *dump*, print one JSON object per record, followed by a summary object. With *check*,
+	print the list *logs*. Each has *directory* and *verdict*, which is intact, usable (only a
+	snapshot is damaged), damaged, newer or unreadable.
 
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).

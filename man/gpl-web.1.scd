@@ -73,6 +73,9 @@ needs an ssh tunnel to that port.
 *--peers* _HOST_[:_PORT_],...
 	Connect through these peers, or through *ssh://*[_USER_@]_HOST_. See *gpl*(1).
 
+*--json*
+	Print the address as the string *url*.
+
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).
 

@@ -579,6 +579,10 @@ SIGUSR1
 *--log-level* _LEVEL_
 	*trouble*, the default, logs warnings and errors. *info* also logs normal events.
 
+*--json*
+	Print an object that reports success or failure when the command exits. See JSON in
+	*gpl*(1).
+
 *-h*, *--help*
 	Print the common options on one screen (*-h*), or all options (*--help*).
 

@@ -32,7 +32,8 @@ command, each on one screen. *--help* lists all of them. *gpl help* _COMMAND_ is
 *gpl* _COMMAND_ *-h*.
 
 *-q* is short for *--quiet*. Options may appear anywhere before a *--*, except that
-*gpl exec* and *gpl call* need them before the first argument.
+*gpl exec*, *gpl rsh* and *gpl call* need them before the first argument, and *gpl run*,
+*gpl submit* and *gpl serve* before the job's command.
 
 ## Run jobs
 
@@ -318,6 +319,53 @@ with a shell error and the shell's exit code, such as 127 or 2.
 with 0 on success, 1 on failure or a negative result, 2 on a usage error, 125 if no peer
 is reachable, and 141 if their output pipe was closed. Each command's page lists its
 exceptions.
+
+# JSON
+
+Every command takes *--json*. Standard output then has one object, on one line, with *schema*
+and the keys that the command's page lists. A command without a result prints {"schema":1}.
+*gpl explain*, *gpl wal dump* and *gpl logs --follow* print an object for each item. Messages,
+and the output of a job that is running, go to standard error. Exit codes do not change.
+
+If *gpl* fails, the object has *error*, beside any partial result:
+
+```
+{"schema":1,"error":{"code":"not_found","message":"..."}}
+```
+
+The message may change between releases. The code is one of these:
+
+*invalid*
+	The command line or an input is wrong.
+
+*not_found*
+	A job, file or other object does not exist.
+
+*refused*
+	The cluster has declined the request, or it is not supported. For example, no machine could
+	run the job, or the job is another user's.
+
+*denied*
+	A permission or a key is missing on this machine.
+
+*too_large*
+	An input exceeds a limit.
+
+*busy*
+	Something is in use or not ready.
+
+*unreachable*
+	There is no cluster or private queue, or no peer responds.
+
+*timeout*
+	The time to wait has passed.
+
+*failed*
+	Any other failure.
+
+A failed job and a negative result, as from *gpl match* or *gpl doctor*, have no *error*.
+*gpl serve*, *gpl forward*, *gpl web* and *gpl dev --sync* print their object and keep running.
+Only their exit code shows a later failure.
 
 # STREAMS
 

@@ -42,6 +42,7 @@ nav:
       - docs/python.md
       - docs/services.md
       - docs/slurm.md
+      - docs/agents.md
       - docs/troubleshooting.md
   - Clusters:
       - docs/installing.md

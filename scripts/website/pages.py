@@ -92,7 +92,8 @@ def on_page_content(html: str, page: Page, files: Files, config: MkDocsConfig) -
 
 
 def render_markdown(source: Path) -> BeautifulSoup:
-    html = cmarkgfm.github_flavored_markdown_to_html(source.read_text(), cmarkgfm.Options.CMARK_OPT_UNSAFE)
+    text = re.sub(r"(?s)\A---\n.*?\n---\n", "", source.read_text())  # without the front matter
+    html = cmarkgfm.github_flavored_markdown_to_html(text, cmarkgfm.Options.CMARK_OPT_UNSAFE)
     soup = BeautifulSoup(html, "html.parser")
     for block in soup.select("pre[lang]"):
         try:
