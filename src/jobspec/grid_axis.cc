@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "gpl/cli/user_files.h"
 #include "gpl/core/text.h"
 #include "gpl/views/table_reader.h"
+#include "jobspec/grid_cells.h"
 
 namespace gpl::jobspec {
 namespace {
@@ -88,9 +88,8 @@ std::string take_grid_value(TextCursor& cursor) {
   }
 }
 
-/// Returns the text with the commas inside brackets and quotes escaped, or nothing if there are
-/// none.
-std::optional<std::string> escape_bracketed_commas(std::string_view text) {
+/// Returns the text with the commas inside brackets and quotes escaped.
+std::string escape_bracketed_commas(std::string_view text) {
   std::string escaped;
   int depth = 0;
   bool is_quoted = false;
@@ -105,38 +104,45 @@ std::optional<std::string> escape_bracketed_commas(std::string_view text) {
     if (text[i] == ',' && (depth > 0 || is_quoted)) escaped += '\\';
     escaped += text[i];
   }
-  return depth == 0 && !is_quoted && escaped != text ? std::optional(escaped) : std::nullopt;
+  return escaped;
 }
 
-/// Returns what keeps a record from being a task, or "".
-std::string problem_of_row(const views::TableRecord& record,
-                           const std::vector<std::string>& names) {
-  constexpr std::size_t max_row_bytes = 65536;
-  std::size_t bytes = 0;
-  for (std::size_t i = 0; i < names.size(); ++i) {
-    if (i == record.fields.size() || record.fields[i].column != i)
-      return "has no value for " + in_quotes(names[i]);
-    if (record.fields[i].text.find('\0') != std::string::npos)
-      return "has a NUL character, which cannot be passed to a command";
-    bytes += record.fields[i].text.size();
+/// Returns why the values are probably not the intended ones and how to write those, or "".
+std::string doubt_of_list(std::string_view text, const std::vector<std::string>& values) {
+  if (const std::string escaped = escape_bracketed_commas(text); escaped != text)
+    return "commas also separate values inside brackets and quotes. Omit those, or to keep each "
+           "list whole, write " +
+           (text.size() <= max_quoted_bytes ? printable(shell_words({escaped}))
+                                            : "\\, for its commas");
+  for (const std::string& value : values) {
+    if (trimmed(value) != value)
+      return in_quotes(value) + " starts or ends with a space. Remove it";
+    if (has_unexpanded_variable(value))
+      return in_quotes(value) + " is not expanded. Write $NAME or $HOME in double quotes";
   }
-  return bytes > max_row_bytes ? "has more than " + counted(max_row_bytes, "byte") : "";
-}
-
-bool has_invalid_utf8(const std::string& text) {
-  return std::ranges::any_of(text, [](char c) { return static_cast<unsigned char>(c) > 127; }) &&
-         std::ranges::count(printable(text), '?') != std::ranges::count(text, '?');
+  return "";
 }
 
 }  // namespace
 
-Result<GridAxis> parse_grid_axis(std::string_view text, std::vector<std::string>& warnings) {
+std::string_view name_of_grid_axis(std::string_view text) {
+  const std::string_view name = text.substr(0, text.find('='));
+  return trimmed(name.substr(0, name.size() - (name.ends_with(':') ? 1 : 0)));
+}
+
+Result<GridAxis> parse_grid_axis(std::string_view text) {
   TextCursor cursor(text);
-  const std::string name(trimmed(cursor.take_while([](char c) { return c != '='; })));
+  const std::string name(name_of_grid_axis(text));
+  const bool is_literal = cursor.take_while([](char c) { return c != '='; }).ends_with(':');
   if (!cursor.take('=') || cursor.at_end())
     return Error{Code::invalid, in_quotes(text) +
                                     " has no values. Write a list such as lr=0.1,0.01, or a range "
                                     "such as seed=1:10"};
+  const auto ambiguous = [&](const std::string& doubt) {
+    return Error{Code::invalid, printable(name) + ": " + doubt +
+                                    ". To take the values as they are, write " + printable(name) +
+                                    ":=VALUES"};
+  };
   GridAxis axis{{name}};
   do {
     const std::size_t start = cursor.at();
@@ -149,11 +155,12 @@ Result<GridAxis> parse_grid_axis(std::string_view text, std::vector<std::string>
     }
     const Result<GridRange> range = make_range(value, numbers);
     if (!range.ok()) return range.error();
-    if (range.value().count == 1 && views::table_number(value.substr(0, value.find(':'))) !=
-                                        views::table_number(split(value, ':')[1]))
-      warnings.push_back("--grid " + printable(name) + ": " + in_quotes(value) +
-                         " has only one value, because it means START:STOP:STEP. For several, "
-                         "list them with commas, or use a smaller step");
+    if (!is_literal && range.value().count == 1 &&
+        views::table_number(split(trimmed(value), ':')[0]) !=
+            views::table_number(split(trimmed(value), ':')[1]))
+      return ambiguous(in_quotes(value) +
+                       " has only one value, because it means START:STOP:STEP. List the values "
+                       "with commas, use a smaller step, or write \\: for a colon");
     if (axis.values.empty() && cursor.at_end()) return GridAxis{{name}, {}, range.value()};
     if (axis.values.size() + range.value().count > Grid::max_bytes)
       return Error{Code::invalid, "the range " + in_quotes(value) +
@@ -161,71 +168,8 @@ Result<GridAxis> parse_grid_axis(std::string_view text, std::vector<std::string>
     for (std::uint64_t i = 0; i < range.value().count; ++i)
       axis.values.push_back(range_value(range.value(), i));
   } while (cursor.take(','));
-  const auto padded = std::ranges::find_if(
-      axis.values, [](const std::string& value) { return trimmed(value) != value; });
-  if (const std::optional<std::string> escaped = escape_bracketed_commas(text))
-    warnings.push_back(
-        "--grid " + printable(name) + " has " + counted(axis.values.size(), "value") +
-        ", because commas also separate values inside brackets and quotes. Omit those, or to keep "
-        "each list whole, write " +
-        (text.size() <= max_quoted_bytes ? printable(shell_words({*escaped}))
-                                         : "\\, for its commas"));
-  else if (padded != axis.values.end())
-    warnings.push_back("--grid " + printable(name) + ": the spaces in " + in_quotes(*padded) +
-                       " are part of the value");
-  return axis;
-}
-
-Result<GridAxis> read_grid_file(const std::string& path, std::string_view command,
-                                std::vector<std::string>& warnings) {
-  constexpr std::size_t max_file_bytes = std::size_t{64} << 20U;
-  const std::string prefix = (path == "-" ? "standard input" : printable(path)) + ": ";
-  Result<std::string> text = cli::read_text_file(path, max_file_bytes);
-  if (!text.ok()) return text.error();
-  GridAxis axis;
-  std::string problem;
-  std::vector<std::size_t> with_other_encoding;
-  const std::size_t max_values = text.value().size();
-  const auto add_row = [&](const views::Table& whole, views::TableRecord& record) {
-    if (!problem.empty()) return;
-    problem = problem_of_row(record, whole.columns);
-    if (!problem.empty()) {
-      problem.insert(0, cli::format_line_numbers({record.line}) + " ");
-      return;
-    }
-    if (std::ranges::any_of(record.fields, has_invalid_utf8, &views::TableField::text))
-      with_other_encoding.push_back(record.line);
-    axis.values.reserve(std::min(whole.record_count * whole.columns.size(), max_values));
-    for (views::TableField& field : record.fields) axis.values.push_back(std::move(field.text));
-  };
-  const Result<views::Table> table = views::read_table(
-      std::move(text).value(),
-      {.flattens = false, .max_columns = Grid::max_parameters, .max_records = most_tasks}, add_row);
-  if (!table.ok()) return Error{Code::invalid, prefix + table.error().message};
-  if (table.value().record_count == 0)
-    return Error{Code::invalid,
-                 prefix + "there are no rows of values, so there are no tasks to run"};
-  axis.names = table.value().columns;
-  const auto is_used = [&](const std::string& name) {
-    return !name.empty() && !is_digit(name[0]) && has_placeholder(command, name);
-  };
-  const std::vector<std::string>& titles = table.value().title_cells;
-  if (const auto name = std::ranges::find_if(titles, is_used);
-      name != titles.end() && std::ranges::none_of(axis.names, is_used))
-    return Error{Code::invalid,
-                 prefix + "the header with " + in_quotes(*name) +
-                     " does not match the rows below it. Quote values that contain the delimiter"};
-  if (!problem.empty()) return Error{Code::invalid, prefix + problem};
-  for (const std::string& note : table.value().notes) warnings.push_back(prefix + note);
-  const auto is_list = [](const std::string& value) { return value.starts_with('['); };
-  if (table.value().record_count == 1 && table.value().is_json &&
-      std::ranges::any_of(axis.values, is_list))
-    warnings.push_back(prefix +
-                       "it is one task, whose values are whole lists. For every "
-                       "combination, write --grid NAME=A,B for each parameter");
-  if (!with_other_encoding.empty())
-    warnings.push_back(prefix + "bytes that are not UTF-8 are passed unchanged (" +
-                       cli::format_line_numbers(with_other_encoding) + ")");
+  if (const std::string doubt = is_literal ? "" : doubt_of_list(text, axis.values); !doubt.empty())
+    return ambiguous(doubt);
   return axis;
 }
 

@@ -6,7 +6,8 @@
 #include "gpl/core/job_kind.h"
 #include "gpl/core/text.h"
 #include "jobspec/grid_axis.h"
-#include "jobspec/grid_warnings.h"
+#include "jobspec/grid_file.h"
+#include "jobspec/grid_placeholders.h"
 
 namespace gpl::jobspec {
 namespace {
@@ -21,36 +22,21 @@ std::string encode_grid_rows(const GridAxis& table) {
   return attempt::encode_lines({rows.begin(), rows.end()});
 }
 
-/// Only the command shows that a row of as many cells as the header is a title.
-Status refuse_title_as_header(const GridAxis& table, const JobSpec& spec) {
-  const std::string command = joined(spec.command, " ");
-  const auto is_used = [&](const std::string& name) {
-    return !name.empty() && !is_digit(name[0]) && has_placeholder(command, name);
-  };
-  const auto first_row = std::span(table.values).first(table.names.size());
-  if (std::ranges::any_of(table.names, is_used) || std::ranges::none_of(first_row, is_used))
-    return success();
-  return Error{Code::invalid, "the row " + in_quotes(joined(table.names, ",")) +
-                                  " seems to be a title above the header. Remove it"};
-}
-
 Result<Grid> read_grid_axes(const cli::ParsedOptions& options, JobRequest& request,
                             std::string& faulty) {
   Grid grid;
   if (options.has("grid-file")) {
     faulty = "grid-file";
     Result<GridAxis> table = read_grid_file(
-        options.last(faulty), joined(request.job.spec.command, " "), request.warnings);
+        options.last(faulty), text_with_placeholders(request.job.spec, options), request.warnings);
     if (!table.ok()) return table.error();
-    if (Status header = refuse_title_as_header(table.value(), request.job.spec); !header.ok())
-      return header.error();
     if (Status named = validate(Grid{{GridAxis{table.value().names, {}, {}, 1}}}); !named.ok())
       return Error{Code::invalid, "in the header, " + named.error().message};
     grid.axes.push_back(std::move(table).value());
   }
   for (const std::string& text : options.all("grid")) {
     faulty = "grid";
-    Result<GridAxis> axis = parse_grid_axis(text, request.warnings);
+    Result<GridAxis> axis = parse_grid_axis(text);
     if (!axis.ok()) return axis.error();
     grid.axes.push_back(std::move(axis).value());
   }
@@ -95,7 +81,8 @@ Status read_grid_tasks(const cli::ParsedOptions& options, JobRequest& request,
     return safe;
   for (const std::string& name : parameter_names(stored))
     if (Status fixed = refuse_shared_placeholder(options, name, faulty); !fixed.ok()) return fixed;
-  warn_of_placeholders(whole.value(), request.job.spec, request.warnings);
+  warn_of_parameters(whole.value(), text_with_placeholders(request.job.spec, options),
+                     request.warnings);
 
   faulty = "array";
   const TaskRange all{TaskId{0}, TaskId{count_points(stored) - 1}};
@@ -114,7 +101,7 @@ void drop_overridden_axes(cli::ParsedOptions& file, const cli::ParsedOptions& fl
   if (!file.has("grid")) return;
   for (const std::string& flag : flags.all("grid"))
     std::erase_if(file.values["grid"], [&](const std::string& axis) {
-      return axis.substr(0, axis.find('=')) == flag.substr(0, flag.find('='));
+      return name_of_grid_axis(axis) == name_of_grid_axis(flag);
     });
 }
 

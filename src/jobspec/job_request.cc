@@ -34,6 +34,7 @@
 #include "jobspec/batch_request.h"
 #include "jobspec/gang_request.h"
 #include "jobspec/gpu_option_warnings.h"
+#include "jobspec/grid_placeholders.h"
 #include "jobspec/grid_request.h"
 #include "jobspec/image_request.h"
 #include "jobspec/job_options.h"
@@ -257,7 +258,11 @@ std::vector<std::string> required_outputs_of(const JobRequest& asked) {
 
 Result<JobRequest> read_job(const cli::ParsedOptions& options, JobRequest base) {
   std::string faulty;
+  const bool extends_grid = grid_of(base.job) != nullptr;
   Result<JobRequest> asked = read_options(options, faulty, std::move(base));
+  if (asked.ok() && !extends_grid)
+    if (Status spelled = check_grid_placeholders(asked.value().job, options); !spelled.ok())
+      return spelled.error();
   // Not in read_options(): a job file may leave --retries to the command line.
   if (asked.ok() && !asked.value().job.retry_on.empty() && asked.value().job.retries == 0)
     return Error{

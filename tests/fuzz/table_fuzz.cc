@@ -43,8 +43,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
             gpl::views::read_table(text, {is_metrics, is_metrics, is_metrics}, check_record);
         table.ok())
       check_table(table.value());
-  std::vector<std::string> warnings;
-  if (const auto axis = gpl::jobspec::parse_grid_axis("x=" + text, warnings); axis.ok())
+  if (const auto axis = gpl::jobspec::parse_grid_axis("x=" + text); axis.ok())
     check_grid({{axis.value()}}, text + "{x}");
   return 0;
 }

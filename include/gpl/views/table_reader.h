@@ -34,6 +34,8 @@ struct Table {
   std::vector<std::string> notes;  ///< on text that was skipped or changed; each follows "FILE: "
   std::vector<std::string> title_cells;  ///< of the CSV rows above the header
   bool is_json = false;
+  /// Semicolons delimit the cells, and no number with a comma is quoted as if it were text.
+  bool implies_decimal_commas = false;
 };
 
 struct TableOptions {
@@ -44,13 +46,14 @@ struct TableOptions {
   bool is_growing = false;
   /// {"val": {"loss": 1}} has the column val.loss. Otherwise a nested object is its source text.
   bool flattens = true;
-  std::size_t max_columns = Table::max_columns;
   std::size_t max_records = std::numeric_limits<std::size_t>::max();
   /// A CSV row of bare delimiters is a record, as pandas writes one of NaN. In a file with CR and
   /// semicolons, it is a spreadsheet's padding, and is always skipped with a note.
   bool keeps_bare_rows = false;
   /// If false, the sink may get records before an error, and a table that is still growing.
   bool checks_first = true;
+  /// Decimal commas stay, and CSV columns may share a name. The caller judges both.
+  bool is_verbatim = false;
 };
 
 /// Receives each record in order, and may move from it. Only the table's notes are still
@@ -65,5 +68,8 @@ Result<Table> read_table(std::string bytes, const TableOptions& options, const R
 
 /// The decimal number that the whole text is. NaN, Inf and Infinity count, in any case.
 std::optional<double> table_number(std::string_view text);
+
+/// Converts "0,5", "1,5E-03" and "1.234,5". Returns nothing for any other text.
+std::optional<std::string> with_decimal_point(const std::string& cell);
 
 }  // namespace gpl::views

@@ -4,6 +4,7 @@
 
 #include "gpl/core/grid.h"
 #include "gpl/core/job_kind.h"
+#include "jobspec/grid_placeholders.h"
 
 namespace gpl::jobspec {
 namespace {
@@ -81,19 +82,14 @@ Result<Grid> merge_grids(const Grid& old, const Grid& given, bool has_file) {
   return merged;
 }
 
-bool uses_grid_parameter(const JobSpec& spec, const std::string& name) {
-  std::string text = joined(spec.command, " ");
-  for (const EnvironmentVariable& variable : spec.env) text += " " + variable.value;
-  return has_placeholder(text, name) || text.find(grid_variable(name)) != std::string::npos;
-}
-
 /// A file with one column is stored like a --grid. A new file replaces it if the job no longer uses
 /// its parameter, which would otherwise repeat every task.
 Array without_replaced_column(const JobDescription& old, const JobSpec& spec, bool has_file) {
   Array array = std::get<Array>(old.shape);
   std::vector<GridAxis>& axes = (*array.grid)->axes;
   const std::string name = axes.front().names.front();
-  if (has_file && uses_grid_parameter(old.spec, name) && !uses_grid_parameter(spec, name))
+  if (has_file && uses_parameter(text_with_placeholders(old.spec, {}), name) &&
+      !uses_parameter(text_with_placeholders(spec, {}), name))
     axes.erase(axes.begin());
   return array;
 }
@@ -232,7 +228,10 @@ Status merge_shape(JobRequest& request, const JobDescription& old,
       return merged;
   if (refers_to_old_tasks(old, changes))
     if (Status selected = select_old_tasks(job, changes); !selected.ok()) return selected;
-  return *array.grid ? check_task_commands(job.spec.command, **array.grid) : success();
+  if (!*array.grid) return success();
+  if (*before->grid && (has_any_of(changes, "grid grid-file") || !changes.rest.empty()))
+    if (Status spelled = check_grid_placeholders(job, changes); !spelled.ok()) return spelled;
+  return check_task_commands(job.spec.command, **array.grid);
 }
 
 }  // namespace gpl::jobspec

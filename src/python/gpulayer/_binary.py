@@ -71,7 +71,8 @@ def words_of(options: Mapping[str, Any]) -> list[str]:
         if key in _DURATIONS and not isinstance(value, str):
             value = f"{-int(-value // 1)}s"
         if key == "grid" and isinstance(value, Mapping):
-            value = {parameter: _grid_values(values) for parameter, values in value.items()}
+            value = [f"{parameter}{'=' if isinstance(values, str) else ':='}{_grid_values(values)}"
+                     for parameter, values in value.items()]
         if isinstance(value, Mapping):
             value = [f"{k}{v or ''}" if key == "frameworks" else f"{k}={v}" for k, v in value.items()]
         for each in value if isinstance(value, (list, tuple, set)) else [value]:

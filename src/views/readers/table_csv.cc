@@ -18,6 +18,7 @@ struct CsvRow {
   bool has_line_end = false;
   bool has_open_quote = false;
   bool has_quotes = false;
+  bool has_quoted_comma = false;  ///< in a number, although it is no delimiter
   bool follows_skipped_line = false;
 };
 
@@ -59,6 +60,7 @@ class CsvRows {
         cell += '"';
       }
       row.has_quotes = true;
+      if (delimiter_ == ';' && with_decimal_point(cell)) row.has_quoted_comma = true;
       row.has_open_quote = !cursor_.take('"');
       if (trimmed(cursor_.take_while(is_in_cell)).empty()) {
         line_ += static_cast<std::size_t>(std::ranges::count(cell, '\n'));
@@ -66,25 +68,18 @@ class CsvRows {
       }
       cursor_ = start;  // text follows the quotes, so they are part of the value
     }
-    return std::string(trimmed(cursor_.take_while(is_in_cell)));
+    // Tables that are copied from a web page have no-break spaces around numbers.
+    constexpr std::string_view space = "\u00a0";
+    std::string_view cell = trimmed(cursor_.take_while(is_in_cell));
+    while (cell.starts_with(space)) cell = trimmed(cell.substr(space.size()));
+    while (cell.ends_with(space)) cell = trimmed(cell.substr(0, cell.size() - space.size()));
+    return std::string(cell);
   }
 
   TextCursor cursor_;
   char delimiter_;
   std::size_t line_ = 1;
 };
-
-/// Converts "0,5", "1,5E-03" and "1.234,5". Returns nothing for any other text.
-std::optional<std::string> with_decimal_point(const std::string& cell) {
-  std::size_t comma = cell.find(',');
-  if (comma == std::string::npos || comma == 0 || !is_digit(cell[comma + 1]) || cell.size() > 64)
-    return std::nullopt;
-  std::string number = cell;
-  number[comma] = '.';
-  for (; comma > 4 && number[comma - 4] == '.' && number[0] != '0'; comma -= 4)
-    number.erase(comma - 4, 1);
-  return table_number(number) ? std::optional(number) : std::nullopt;
-}
 
 std::size_t count_numbers(const CsvRow& row) {
   return static_cast<std::size_t>(std::ranges::count_if(row.cells, [](const std::string& cell) {
@@ -208,7 +203,7 @@ class DecimalCommas {
       table.notes.push_back(
           "column " + in_quotes(table.columns[column]) +
           (converts_ ? " has decimal commas: " + in_quotes(text) + " was read as " +
-                           with_decimal_point(text).value_or("") + ". JSON Lines would keep it"
+                           with_decimal_point(text).value_or("")
                      : " may have decimal commas, but " + in_quotes(text) + " was kept as text"));
   }
 
@@ -235,12 +230,9 @@ class DecimalCommas {
   bool converts_ = false;
 };
 
-Status name_csv_columns(const CsvRow& header, std::size_t max_columns, Table& table) {
-  if (header.extent > Table::max_columns || header.filled > max_columns)
-    return table_error(header.line, "has more than " + counted(header.extent > Table::max_columns
-                                                                   ? Table::max_columns
-                                                                   : max_columns,
-                                                               "column"));
+Status name_csv_columns(const CsvRow& header, bool allows_repeats, Table& table) {
+  if (header.extent > Table::max_columns)
+    return table_error(header.line, "has more than " + counted(Table::max_columns, "column"));
   if (count_numbers(header) == header.filled)
     return table_error(header.line, "has only numbers. Add a header row that names the columns");
   std::set<std::string> seen;
@@ -248,7 +240,7 @@ Status name_csv_columns(const CsvRow& header, std::size_t max_columns, Table& ta
     if (cell.empty()) continue;
     // numpy.savetxt writes its header as a comment.
     const std::string name = seen.empty() && cell.starts_with("# ") ? cell.substr(2) : cell;
-    if (!seen.insert(name).second)
+    if (!seen.insert(name).second && !allows_repeats)
       return table_error(header.line, "names the column " + in_quotes(name) + " twice");
     table.columns.push_back(name);
   }
@@ -297,6 +289,7 @@ Result<Table> scan_csv(std::string_view text, const CsvLayout& layout, const Tab
                        const std::function<void(const TableRecord&)>& on_record) {
   CsvRows rows(text, layout.delimiter);
   Table table;
+  table.implies_decimal_commas = layout.delimiter == ';';
   for (std::size_t i = 0; i < layout.header; ++i)
     if (const std::optional<CsvRow> title = rows.next())
       table.title_cells.insert(table.title_cells.end(), title->cells.begin(), title->cells.end());
@@ -310,6 +303,7 @@ Result<Table> scan_csv(std::string_view text, const CsvLayout& layout, const Tab
         !std::exchange(has_skipped_empty, true))
       table.notes.push_back(at_table_line(
           row->line - 1, "is blank. Such lines were skipped. For an empty value, write \"\""));
+    table.implies_decimal_commas &= !row->has_quoted_comma;
     // Such a quote has swallowed later rows.
     if (row->has_open_quote && trimmed(row->cells.back()).find('\n') != std::string_view::npos)
       return table_error(row->line, "has a quote that is never closed");
@@ -320,7 +314,7 @@ Result<Table> scan_csv(std::string_view text, const CsvLayout& layout, const Tab
       table.notes.push_back(at_table_line(row->line, "is incomplete, and was skipped"));
     } else if (header.cells.empty()) {
       header = *std::move(row);
-      if (Status named = name_csv_columns(header, options.max_columns, table); !named.ok())
+      if (Status named = name_csv_columns(header, options.is_verbatim, table); !named.ok())
         return named.error();
       if (layout.header > 0)
         table.notes.push_back(at_table_line(header.line, "is the header. Skipped the text above"));
@@ -359,7 +353,7 @@ Result<Table> read_csv_table(std::string_view text, const TableOptions& options,
   std::size_t first_comment_line = 0;
   bool starts_with_numbers = text.find('#') != std::string_view::npos;  // else it does not matter
   Result<Table> read = scan_csv(text, layout, options, [&](const TableRecord& record) {
-    with_comments.observe(record);
+    if (!options.is_verbatim) with_comments.observe(record);
     if (!starts_with_numbers) return;
     if (resembles_comment(record)) {
       if (comments++ == 0) first_comment_line = record.line;
@@ -378,7 +372,7 @@ Result<Table> read_csv_table(std::string_view text, const TableOptions& options,
     table.record_count -= comments;
   }
   DecimalCommas& commas = has_comments ? without_comments : with_comments;
-  commas.decide(table, layout.delimiter);
+  if (!options.is_verbatim) commas.decide(table, layout.delimiter);
   TableRecord converted;
   // The first pass has found any error.
   (void)scan_csv(text, layout, options, [&](const TableRecord& record) {

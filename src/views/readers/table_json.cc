@@ -168,10 +168,10 @@ class JsonTableReader {
   bool store(const std::string& key, std::string_view text, bool is_null) {
     const auto [entry, is_new] = columns_.try_emplace(key, table_.columns.size());
     if (is_new) table_.columns.push_back(key);
-    if (table_.columns.size() > options_.max_columns)
-      return fail("exceeds the limit of " + counted(options_.max_columns, "different key"));
+    if (table_.columns.size() > Table::max_columns)
+      return fail("exceeds the limit of " + counted(Table::max_columns, "different key"));
     // A longer record already repeats a key, which is reported at its end.
-    if (record_.fields.size() <= options_.max_columns)
+    if (record_.fields.size() <= Table::max_columns)
       record_.fields.push_back({entry->second, std::string(text), is_null});
     return true;
   }

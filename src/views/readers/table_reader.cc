@@ -45,6 +45,17 @@ std::optional<double> table_number(std::string_view text) {
   return number;
 }
 
+std::optional<std::string> with_decimal_point(const std::string& cell) {
+  std::size_t comma = cell.find(',');
+  if (comma == std::string::npos || comma == 0 || !is_digit(cell[comma + 1]) || cell.size() > 64)
+    return std::nullopt;
+  std::string number = cell;
+  number[comma] = '.';
+  for (; comma > 4 && number[comma - 4] == '.' && number[0] != '0'; comma -= 4)
+    number.erase(comma - 4, 1);
+  return table_number(number) ? std::optional(number) : std::nullopt;
+}
+
 Result<Table> read_table(std::string bytes, const TableOptions& options, const RecordSink& sink) {
   if (bytes.starts_with("PK\x03\x04") || bytes.starts_with("\xd0\xcf\x11\xe0"))
     return Error{Code::invalid, "the file is a workbook or an archive. Save it as CSV"};
