@@ -7,6 +7,7 @@
 #include "gpl/core/out_of_memory.h"
 #include "gpl/core/text.h"
 #include "gpl/core/user_text.h"
+#include "gpl/jobspec/input_warnings.h"
 #include "jobspec/file_tasks.h"
 #include "jobspec/grid_request.h"
 #include "jobspec/task_outputs.h"
@@ -64,6 +65,7 @@ Status read_line_tasks(const cli::ParsedOptions& options, JobRequest& asked, std
   if (!text.ok() && text.error().code == Code::too_large)
     return Error{Code::too_large, text.error().message + ". Split it into several jobs"};
   if (!text.ok()) return text.error();
+  if (Status few = check_line_count(file, text.value()); !few.ok()) return few;
   std::vector<std::string_view> lines = split_lines(text.value());
   if (Status usable = check_lines(file, lines); !usable.ok()) return usable;
   const TaskRange all{TaskId{0}, TaskId{lines.size() - 1}};
@@ -93,7 +95,7 @@ void pass_array_step(std::string_view range, JobSpec& spec) {
 Status read_other_tasks(const cli::ParsedOptions& options, JobRequest& asked, std::string& faulty) {
   pass_array_step(options.last("array"), asked.job.spec);
   if (options.has("grid") || options.has("grid-file"))
-    return unless_out_of_memory([&] { return read_grid_tasks(options, asked, faulty); });
+    return read_grid_tasks(options, asked, faulty);
   if (options.has("each-line")) return read_line_tasks(options, asked, faulty);
   if (!options.has("array")) return success();
   faulty = "array";
@@ -107,10 +109,10 @@ Status read_other_tasks(const cli::ParsedOptions& options, JobRequest& asked, st
 
 Status read_tasks(const cli::ParsedOptions& options, JobRequest& asked, std::string& faulty) {
   const bool has_placeholders = options.has("each-file") || options.has("chunk");
-  if (Status read = has_placeholders ? read_file_tasks(options, asked, faulty)
-                                     : read_other_tasks(options, asked, faulty);
-      !read.ok())
-    return read;
+  Status read = unless_out_of_memory([&] {
+    return (has_placeholders ? read_file_tasks : read_other_tasks)(options, asked, faulty);
+  });
+  if (!read.ok()) return read;
   for (std::string& pattern : asked.job.spec.outputs)
     pattern = output_pattern(pattern, *asked.job.line_use);
   if (has_placeholders || !options.has("skip-existing")) return success();

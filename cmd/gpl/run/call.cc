@@ -12,9 +12,11 @@
 #include "gpl/client/function_calls.h"
 #include "gpl/client/prepared_calls.h"
 #include "gpl/client/python_hints.h"
+#include "gpl/core/out_of_memory.h"
 #include "gpl/core/user_text.h"
 #include "gpl/jobspec/dry_run.h"
 #include "gpl/jobspec/env_file.h"
+#include "gpl/jobspec/input_warnings.h"
 #include "gpl/jobspec/job_request.h"
 #include "gpl/jobspec/json_input.h"
 #include "gpl/posix/error.h"
@@ -37,9 +39,9 @@ constexpr const char* call_help_head =
 Usage: gpl call [OPTIONS] FILE.py:FUNC [[NAME=]ARG...]
        gpl call [OPTIONS] MODULE:FUNC [[NAME=]ARG...]
 
-Each ARG is parsed as JSON, or passed as a string if it is not valid JSON.
-Anything the function prints goes to stderr. The exit code is 1 if it raises an
-exception. Options must come before the function.
+Each ARG is JSON, True, False or None. Other text is a string, but broken JSON
+is refused. Anything the function prints goes to stderr. The exit code is 1 if
+it raises an exception. Options must come before the function.
 )";
 
 constexpr const char* map_help_head =
@@ -51,7 +53,7 @@ constexpr const char* map_help_head =
 Usage: gpl map [OPTIONS] FILE.py:FUNC
        gpl map [OPTIONS] MODULE:FUNC
 
-Each line is parsed as JSON, or passed as a string if it is not valid JSON. Blank
+Each line is JSON or plain text, and broken JSON is refused before any call. Blank
 lines are skipped. Results are printed as JSON, one per line, in input order. A
 failed call prints null, is reported on stderr, and makes the exit code 1.
 --time-limit and --retries apply to each call, and each running call gets the
@@ -189,18 +191,18 @@ int write_result(const std::string& path, std::string_view bytes) {
   return complain_of(posix::io_error("cannot write the result to " + path), exit_failed);
 }
 
-/// Warns about an argument that is written in Python, or in invalid JSON.
-void warn_of_string_argument(std::string_view word, const client::Voice& voice) {
+/// Returns why an ARG is refused, or "".
+std::string argument_fault(std::string_view word) {
   const std::size_t equals = word.find('=');
-  if (equals != word.npos && is_variable_name(word.substr(0, equals)))
-    word.remove_prefix(equals + 1);
-  if (word == "True" || word == "False" || word == "None")
-    voice.complain("warning: " + std::string(word) +
-                   " is passed as a string. Arguments are JSON, so write " +
-                   (word == "None" ? "null" : to_lower(word)));
-  else if (jobspec::is_broken_json(word))
-    voice.complain("warning: " + in_quotes(word) +
-                   " is not valid JSON, so it is passed as a string");
+  const bool is_named = equals != word.npos && is_variable_name(word.substr(0, equals));
+  const std::string name(word.substr(0, is_named ? equals + 1 : 0));
+  word.remove_prefix(name.size());
+  if (!jobspec::is_broken_json(word)) return "";
+  const std::string quoted = Json(word).dump(-1, ' ', false, Json::error_handler_t::replace);
+  return in_quotes(word) +
+         " is not valid JSON, which needs double quotes, true, false and null. To pass a string, " +
+         (word.size() > 80 ? "write it as a JSON string"
+                           : "write " + printable(shell_words({name + quoted})));
 }
 
 int call_function(Call& call) {
@@ -210,13 +212,18 @@ int call_function(Call& call) {
     return usage_error("call", "--result " + file + ": " + posix::errno_text(errno));
   std::string words;
   for (std::size_t i = 1; i < call.options.rest.size(); ++i) {
-    warn_of_string_argument(call.options.rest[i], call.voice);
+    if (const std::string fault = argument_fault(call.options.rest[i]); !fault.empty())
+      return usage_error("call", fault);
     words.append(call.options.rest[i]).push_back('\0');
   }
   int code = 0;
   const auto answer = [&](std::size_t, FunctionCalls::Answer kind, std::string_view data) {
     if (kind == FunctionCalls::Answer::lost) return complain(data);
     if (kind == FunctionCalls::Answer::raised) to_stderr(traceback_in(data));
+    if (kind == FunctionCalls::Answer::raised)
+      report_failure({Code::io, std::string(traceback_in(data))});
+    else if (file.empty() && wants_json())
+      return report("result", data);
     code = kind == FunctionCalls::Answer::raised ? 1
            : file.empty()                        ? print(data, exit_failed)
                                                  : write_result(file, data);
@@ -242,7 +249,9 @@ class MapOutput {
     }
     early_.emplace(ordered_ ? line : next_, data);
     for (; early_.contains(next_); early_.erase(next_++))
-      if (print_failed == 0) print_failed = print(early_[next_], exit_failed);
+      if (print_failed == 0)
+        print_failed =
+            wants_json() ? report_item(early_[next_]) : print(early_[next_], exit_failed);
     if (!shows_ || posix::awake_clock() < show_at_) return;
     show_at_ = posix::awake_clock() + milliseconds(200);
     const std::size_t done = next_ + early_.size();
@@ -288,6 +297,8 @@ Result<MapInput> read_map_input(const Call& call) {
   if (!text.ok() && text.error().code == Code::too_large)
     return Error{Code::invalid, "the input must be smaller than 1 GiB. Split it into several runs"};
   if (!text.ok()) return text.error();
+  if (Status few = jobspec::check_line_count("the input", text.value()); !few.ok())
+    return few.error();
   MapInput input;
   std::vector<std::size_t> blank;
   std::vector<std::size_t> broken;
@@ -301,12 +312,10 @@ Result<MapInput> read_map_input(const Call& call) {
         line.starts_with("```") || line.starts_with("//") || line.starts_with('#');
     if (jobspec::is_broken_json(line) || (has_records && is_markup)) broken.push_back(number);
   }
-  if (!broken.empty() && call.options.has("strict"))
-    return Error{Code::invalid,
-                 "invalid JSON in " + cli::format_line_numbers(broken) + " (--strict)"};
   if (!broken.empty())
-    call.voice.complain("warning: invalid JSON in " + cli::format_line_numbers(broken) +
-                        " is passed as a string. To refuse such input, pass --strict");
+    return Error{Code::invalid, "invalid JSON in " + cli::format_line_numbers(broken) +
+                                    ". To pass such a line as text, write it as a JSON string. "
+                                    "'jq -R .' does that for every line"};
   if (!blank.empty())
     call.voice.complain("warning: skipped " + counted(blank.size(), "blank line") + " (" +
                         cli::format_line_numbers(blank) + ")");
@@ -315,10 +324,11 @@ Result<MapInput> read_map_input(const Call& call) {
 
 int map_function(Call& call) {
   if (call.options.has("dry-run")) return make_calls(call, "line", {}, {}, 0);
-  Result<MapInput> input = read_map_input(call);
+  Result<MapInput> input = unless_out_of_memory([&] { return read_map_input(call); });
   if (!input.ok() && input.error().code == Code::invalid)
     return usage_error("map", input.error().message);
   if (!input.ok()) return complain_of(input.error(), exit_failed);
+  report_list("results");
   if (input.value().lines.empty()) return 0;
   MapOutput output(call, std::move(input.value().line_numbers));
   const int ended = make_calls(call, "line", std::move(input.value().lines),

@@ -5,7 +5,7 @@
 namespace gpl::jobspec {
 
 /// Whether the text starts like a JSON object, array or string, but Python's json module would
-/// reject it. A function then receives it as a string.
+/// reject it.
 bool is_broken_json(std::string_view text);
 
 }  // namespace gpl::jobspec

@@ -25,11 +25,14 @@ from ._errors import SerializationError
 from ._futures import RAISED, VALUE
 
 OWN = os.path.dirname(__file__)
+_PYTHON_CONSTANTS = {"True": True, "False": False, "None": None}
 _kept = {}  # functions, by their pickles
 _parse_header = functools.lru_cache(maxsize=1)(json.loads)  # Tasks share the result, and must not change it.
 
 
 def _json_or_text(word, constants):
+    if word.strip() in _PYTHON_CONSTANTS:
+        return _PYTHON_CONSTANTS[word.strip()]
     found = []
 
     def constant(name):
