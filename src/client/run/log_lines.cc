@@ -36,7 +36,10 @@ void LogLines::take(const wire::Output& output) {
   stream.at = output.at;
   stream.at.offset = end;
   if (wish_.only && *wish_.only != output.at.stream) return;
-  if (is_new) stream.was_cut = output.at.offset > output.skipped_bytes;
+  if (is_new) {
+    stream.was_cut = stream.lacks_line_start = output.at.offset > output.skipped_bytes;
+    stream.known_after = pieces_ + 1;
+  }
   if (output.skipped_bytes > 0) {
     if (!stream.open.empty()) end_line(stream);
     if (!wish_.since || output.written_at == Instant() || output.written_at >= *wish_.since)
@@ -52,10 +55,7 @@ void LogLines::take(const wire::Output& output) {
     if (length < data.size() || stream.open.size() >= longest_log_line) end_line(stream);
     data.remove_prefix(std::min(length + 1, data.size()));
   }
-  // A bar may be written over for days.
-  if (const std::size_t over = stream.open.rfind('\r', stream.open.find_last_not_of('\r'));
-      over != std::string::npos && !wish_.targets.of_gang)
-    stream.open.erase(0, over);
+  drop_overwritten(stream);
   if (holds_) return;
   release();
   if (wish_.follow && !stream.open.empty() && voice_.shows_progress())
@@ -83,13 +83,24 @@ std::optional<std::string> LogLines::shown(const Stream& stream) const {
          (tag.empty() ? "" : "[" + joined(tag, ".") + "] ") + last_state(line.rest());
 }
 
+/// A bar may be written over for days.
+void LogLines::drop_overwritten(Stream& stream) const {
+  const std::size_t last = stream.open.find_last_not_of('\r');
+  const std::size_t over = last == std::string::npos ? last : stream.open.rfind('\r', last);
+  if (over == std::string::npos || wish_.targets.of_gang) return;
+  stream.open.erase(0, over);
+  stream.lacks_line_start = false;
+}
+
 void LogLines::end_line(Stream& stream) {
-  HeldLines& lines = lines_[wish_.is_per_task ? array_task_of(stream.at.task) : TaskId{}];
+  if (stream.lacks_line_start) drop_overwritten(stream);
+  if (std::exchange(stream.lacks_line_start, false)) stream.known_after = stream.piece;
+  HeldLines& lines = lines_[tail_of(stream)];
   if (const std::optional<std::string> line = shown(stream)) {
     if (sink_)
       sink_(*line);
     else
-      lines.emplace(stream.piece, std::pair(stream.at.stream, *line + "\n"));
+      lines.emplace(stream.piece, LogLine{stream.at, stream.written_at, *line});
     ++stream.lines;
   }
   stream.open.clear();
@@ -112,7 +123,13 @@ std::vector<std::string> LogLines::unfinished_lines(std::size_t max_lines) const
 
 bool LogLines::has_tail() const {
   return std::all_of(streams_.begin(), streams_.end(), [&](const auto& each) {
-    return !each.second.was_cut || each.second.lines > *wish_.tail;
+    const Stream& stream = each.second;
+    if (!stream.was_cut || stream.lines > *wish_.tail || *wish_.tail == 0) return true;
+    // Otherwise other streams must fill the tail with later lines.
+    const auto held = lines_.find(tail_of(stream));
+    return held != lines_.end() && held->second.size() == *wish_.tail &&
+           held->second.begin()->first >
+               (stream.lacks_line_start ? stream.piece : stream.known_after);
   });
 }
 
@@ -133,11 +150,13 @@ void LogLines::release() {
 }
 
 void LogLines::write(HeldLines& lines) {
+  for (; wish_.on_line && !lines.empty() && error_ == 0; lines.erase(lines.begin()))
+    if (!wish_.on_line(lines.begin()->second)) error_ = EPIPE;
   while (!lines.empty() && error_ == 0) {
-    const wire::OutputStream which = lines.begin()->second.first;
+    const wire::OutputStream which = lines.begin()->second.at.stream;
     std::string text;
-    for (; !lines.empty() && lines.begin()->second.first == which; lines.erase(lines.begin()))
-      text += lines.begin()->second.second;
+    for (; !lines.empty() && lines.begin()->second.at.stream == which; lines.erase(lines.begin()))
+      text.append(lines.begin()->second.text).push_back('\n');
     bar_->clear();
     const int target = which == wire::OutputStream::out ? wish_.targets.out : wish_.targets.err;
     if (!wish_.targets.source_directory.empty() && ::isatty(target) != 0)

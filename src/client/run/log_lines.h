@@ -43,6 +43,9 @@ class LogLines {
     std::string open;  ///< line
     Instant written_at;
     bool was_cut = false;  ///< at its beginning
+    /// The piece up to which its lines are unread or incomplete, if it was cut.
+    std::uint64_t known_after = 0;
+    bool lacks_line_start = false;
     std::size_t lines = 0;
     std::uint64_t piece = 0;      ///< the number of its last one
     std::uint64_t gap_bytes = 0;  ///< not reported yet
@@ -50,11 +53,15 @@ class LogLines {
   };
 
   /// By piece.
-  using HeldLines = std::multimap<std::uint64_t, std::pair<wire::OutputStream, std::string>>;
+  using HeldLines = std::multimap<std::uint64_t, LogLine>;
 
   void write(HeldLines& lines);
   std::optional<std::string> shown(const Stream& stream) const;
   void end_line(Stream& stream);
+  void drop_overwritten(Stream& stream) const;
+  TaskId tail_of(const Stream& stream) const {
+    return wish_.is_per_task ? array_task_of(stream.at.task) : TaskId{};
+  }
   void report_gap(Stream& stream);
 
   const LogWish& wish_;
