@@ -8,6 +8,7 @@
 #include "gpl/web/web_api.h"
 #include "gpl/web/web_browser.h"
 #include "gpl/web/web_token.h"
+#include "monitor/tensorboard.h"
 
 namespace gpl::cmd {
 namespace {
@@ -19,6 +20,8 @@ constexpr OptionRow web_rows[] = {
     {"port", Kind::value, "N", "Options:",
      "listen on this port of 127.0.0.1; 0 selects a free one. The default is 7480, or a free port "
      "if that is in use"},
+    {"tensorboard", Kind::flag, "", "Options:",
+     "run your own tensorboard on a live copy of the jobs' event files, by default on port 6006"},
     {"token-file", Kind::value, "FILE", "Options:",
      "use the token in FILE, which is created if it is missing. By default, each start generates "
      "a new token"},
@@ -33,10 +36,12 @@ constexpr const char* web_help_head =
 
   gpl web
   gpl web last                      open your newest job
+  gpl web sweep --tensorboard       a live TensorBoard, with a run for each task
   gpl web --peers ssh://login       show a cluster behind an ssh login
   gpl web --no-open --port 7480 --token-file token    for Prometheus
 
 Usage: gpl web [OPTIONS] [JOB]
+       gpl web [OPTIONS] --tensorboard JOB...
 
 The page is read-only, and only this machine can connect to it. The URL contains
 a secret token that gives access to your jobs' logs. Prometheus metrics are at
@@ -44,12 +49,15 @@ a secret token that gives access to your jobs' logs. Prometheus metrics are at
 )";
 constexpr const char* web_help_tail =
     R"(
-Exit code: 0 stopped by a signal; 1 no such job, or the port or the token file
-is unusable; 125 cluster unreachable or access revoked; 2 usage error.
+Exit code: 0 stopped by a signal; 1 no such job, or the port, the token file or
+TensorBoard is unusable; 125 cluster unreachable or access revoked; 2 usage error.
 )";
 
 std::string web_fault(const ParsedOptions& options) {
-  if (options.rest.size() > 1) return "expected at most one JOB";
+  if (!options.has("tensorboard") && options.rest.size() > 1) return "expected at most one JOB";
+  if (options.has("tensorboard") && options.rest.empty()) return "--tensorboard needs a JOB";
+  if (options.has("tensorboard") && options.has("token-file"))
+    return "--tensorboard cannot be combined with --token-file, because TensorBoard has no token";
   if (options.has("port") && !number_in<std::uint16_t>(options.last("port")))
     return "--port must be an integer from 0 to 65535";
   if (options.has("token-file") && options.last("token-file").empty())
@@ -70,7 +78,8 @@ Result<std::string> web_job_fragment(Call& call) {
 
 Result<std::uint16_t> listen_for_web(web::Server& server, const Call& call) {
   const auto requested = number_in<std::uint16_t>(call.options.last("port"));
-  Result<std::uint16_t> port = server.listen(requested.value_or(default_web_port));
+  Result<std::uint16_t> port = server.listen(requested.value_or(
+      call.options.has("tensorboard") ? TensorBoard::default_port : default_web_port));
   if (port.ok()) return port;
   if (requested)
     return Error{Code::io, port.error().message + ". Choose another --port, or 0 for a free one"};
@@ -85,8 +94,58 @@ void suggest_ssh_forward(const client::Voice& voice, const std::string& port) {
             probe::host_name());
 }
 
+/// Returns an exit code, as `print` does.
+int announce_url(Call& call, const std::string& url, const std::string& port,
+                 web::BrowserLaunch& browser) {
+  if (const int code = print_result("url", url + "\n"); code != 0) return code;
+  if (const int code = flush_json(); code != 0) return code;
+  suggest_ssh_forward(call.voice, port);
+  if (!call.options.has("no-open"))
+    if (const Status opened = browser.open(call.session->loop(), url); !opened.ok())
+      call.voice.complain("cannot open a browser: " + opened.error().message +
+                          ". Open the URL yourself");
+  call.voice.say("serving the web page. Press Ctrl-C to stop");
+  return 0;
+}
+
+int run_tensorboard(Call& call) {
+  client::Session& session = *call.session;
+  const auto jobs =
+      client::choose_jobs(session, call.options.rest, {.everyone = call.options.has("everyone")});
+  if (!jobs.ok()) return complain_of_answer(jobs.error(), session);
+  bool is_stopping = false;
+  const auto signals = posix::Signals::create(session.loop(), {SIGINT, SIGTERM, SIGHUP},
+                                              [&](int) { is_stopping = true; });
+  if (!signals.ok()) return complain_of(signals.error(), exit_failed);
+  const Result<std::uint16_t> free_port = [&] {
+    web::Server probe(session.loop(), "", {});
+    return listen_for_web(probe, call);
+  }();
+  if (!free_port.ok()) return complain_of(free_port.error(), 1);
+  TensorBoard board;
+  Status running = board.start(call.options, free_port.value());
+  const std::string port = std::to_string(free_port.value());
+  web::BrowserLaunch browser;
+  session.reconnect_forever();
+  for (bool is_announced = false; running.ok(); running = board.check()) {
+    if (!is_announced && board.is_listening()) {
+      is_announced = true;
+      if (const int code = announce_url(call, "http://127.0.0.1:" + port + "/", port, browser);
+          code != 0)
+        return code;
+    }
+    bool is_due = false;
+    const posix::Timer timer = session.loop().after(milliseconds(250), [&] { is_due = true; });
+    const Status served = session.run_until([&] { return is_due || is_stopping; });
+    if (!served.ok()) return complain_of(served.error(), exit_failed);
+    if (is_stopping) return 0;
+  }
+  return complain_of(running.error(), 1);
+}
+
 int run_web(Call& call) {
   ::signal(SIGPIPE, SIG_IGN);
+  if (call.options.has("tensorboard")) return run_tensorboard(call);
   client::Session& session = *call.session;
   const Result<std::string> fragment = web_job_fragment(call);
   if (!fragment.ok()) return complain_of_answer(fragment.error(), session);
@@ -107,15 +166,8 @@ int run_web(Call& call) {
   const std::string port = std::to_string(bound.value());
   const std::string url =
       "http://127.0.0.1:" + port + "/#token=" + token.value() + fragment.value();
-  if (const int code = print_result("url", url + "\n"); code != 0) return code;
-  if (const int code = flush_json(); code != 0) return code;
-  suggest_ssh_forward(call.voice, port);
   web::BrowserLaunch browser;
-  if (!call.options.has("no-open"))
-    if (const Status opened = browser.open(session.loop(), url); !opened.ok())
-      call.voice.complain("cannot open a browser: " + opened.error().message +
-                          ". Open the URL yourself");
-  call.voice.say("serving the web page. Press Ctrl-C to stop");
+  if (const int code = announce_url(call, url, port, browser); code != 0) return code;
 
   session.reconnect_forever();
   const Status served = session.run_until([&] { return is_stopping; });
