@@ -1,16 +1,16 @@
-// Metrics files: any bytes give a problem, or records within the limits.
-#include <algorithm>
+// Metrics files: any bytes give a problem, or series within the limits.
 #include <cstddef>
 #include <cstdint>
 #include <cstdlib>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "gpl/views/metrics_file.h"
 
 namespace {
 
-void check_metrics(const std::string& bytes, std::uint32_t points) {
+void check_metrics(const std::string& bytes, std::uint32_t points, bool is_log) {
   const gpl::views::MetricsSource source{
       .path = "m",
       .size_bytes = bytes.size(),
@@ -18,14 +18,17 @@ void check_metrics(const std::string& bytes, std::uint32_t points) {
         if (offset + size > bytes.size()) std::abort();
         return bytes.substr(offset, size);
       },
-      .max_parsed_bytes = 4096};
-  const gpl::wire::TaskMetrics metrics = gpl::views::read_metrics(source, points);
-  if (metrics.records.size() > std::max(points, 1U)) std::abort();
-  for (const gpl::wire::MetricRecord& record : metrics.records) {
-    std::set<std::string> names;
-    for (const gpl::wire::MetricValue& value : record)
-      if (!names.insert(value.name).second) std::abort();
-  }
+      .max_parsed_bytes = 4096,
+      .needs_curves = points > 0,
+      .is_log = is_log};
+  // The second reading stands for a resumed run.
+  std::vector<gpl::wire::TaskMetrics> files(2, gpl::views::read_metrics(source));
+  gpl::views::trim_metrics(files, points);
+  std::set<std::string> names;
+  for (const gpl::wire::MetricValue& value : gpl::views::join_metrics(files, points).values)
+    if (!names.insert(value.name).second || value.points.size() > std::size_t{2} * points)
+      std::abort();
+  (void)gpl::views::series_path(bytes.substr(0, 100));
 }
 
 /// The masked CRC-32C, without which the reader would not look into an event.
@@ -50,6 +53,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   std::string length;
   for (unsigned shift = 0; shift < 64; shift += 8) length += static_cast<char>(size >> shift);
   for (const std::string& bytes : {text, repeated, with_checksum(length) + with_checksum(text)})
-    for (const std::uint32_t points : {0U, 3U}) check_metrics(bytes, points);
+    for (const std::uint32_t points : {0U, 8U}) check_metrics(bytes, points, false);
+  check_metrics(repeated, 8, true);
   return 0;
 }

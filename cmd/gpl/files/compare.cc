@@ -17,10 +17,11 @@ namespace {
 
 constexpr OptionRow compare_rows[] = {
     {"metrics", Kind::value, "FILE", "Options:",
-     "add the last value of each metric in this output file of each run: JSON, JSON Lines, CSV or "
-     "TensorBoard's events"},
-    {"sort", Kind::value, "COLUMN",
-     "Options:", "sort by this column, lowest first. NaN and missing values come last"},
+     "read the metrics from this output file of each run: JSON, JSON Lines, CSV or TensorBoard's "
+     "events. 'stdout' reads the log. On a terminal, gpl finds the file"},
+    {"sort", Kind::value, "COLUMN", "Options:",
+     "sort by this column, lowest first, or by METRIC.min or METRIC.max. Diverged runs and missing "
+     "values come last"},
     {"reverse", Kind::flag, "", "Options:", "sort highest first"},
     {"limit", Kind::value, "N", "Options:", "print only the first N rows"},
     {"all-columns", Kind::flag, "", "Options:", "also print the columns that do not differ"},
@@ -36,7 +37,7 @@ constexpr OptionRow compare_rows[] = {
 constexpr const char* compare_help =
     R"(Print a row for each job or task, with the columns in which they differ.
 
-  gpl compare last --metrics metrics.json --sort loss
+  gpl compare sweep --sort val_loss.min
   gpl compare 12 15 --metrics log.csv --sort accuracy --reverse --limit 1
   gpl compare 12 15 --diff
 
@@ -77,7 +78,8 @@ int print_code_changes(Call& call, const std::vector<JobGroup>& groups) {
   return print(changes.value());
 }
 
-Result<std::vector<client::ComparedRun>> collect_runs(Call& call, const JobGroup& selected) {
+Result<std::vector<client::ComparedRun>> collect_runs(Call& call, const JobGroup& selected,
+                                                      const std::string& metrics) {
   // A whole job absorbs its tasks in the selection, but a distributed one means only node 0.
   std::vector<client::ChosenJob> jobs = selected.jobs;
   if (std::ranges::any_of(jobs, [](const client::ChosenJob& each) {
@@ -92,42 +94,79 @@ Result<std::vector<client::ComparedRun>> collect_runs(Call& call, const JobGroup
         if (nodes.ok()) jobs.insert(jobs.end(), nodes.value().begin(), nodes.value().end());
       }
   std::optional<Result<std::vector<client::ComparedRun>>> runs;
-  client::RunCollector collector(*selected.session, call.options.last("metrics"), 0,
+  client::RunCollector collector(*selected.session, metrics, 0,
                                  [&](auto collected) { runs = std::move(collected); });
   collector.start(jobs);
   const Status waited = selected.session->run_until([&] { return runs.has_value(); });
   return waited.ok() ? *std::move(runs) : waited.error();
 }
 
-void suggest_metrics_files(Call& call, const JobGroup& selected) {
-  std::optional<std::vector<std::string>> found;
-  client::MetricsFileSearch search(*selected.session,
-                                   [&](auto files) { found = std::move(files); });
-  search.start(selected.jobs);
-  if (Status waited = selected.session->run_until([&] { return found.has_value(); }); !waited.ok())
-    return call.voice.say("cannot search for metrics files: " + waited.error().message);
-  for (std::string& pattern : *found) pattern = "--metrics " + shell_words({pattern});
-  if (!found->empty())
-    call.voice.say("for the metrics of these runs, use " + joined(*found, " or "));
+std::vector<std::string> find_metrics_files(Call& call, const std::vector<JobGroup>& groups) {
+  for (const JobGroup& group : groups) {
+    std::optional<std::vector<std::string>> found;
+    client::MetricsFileSearch search(*group.session, [&](auto files) { found = std::move(files); });
+    search.start(group.jobs);
+    if (Status waited = group.session->run_until([&] { return found.has_value(); }); !waited.ok())
+      call.voice.say("cannot search for metrics files: " + waited.error().message);
+    else if (!found->empty())
+      return *std::move(found);
+  }
+  return {};
+}
+
+void suggest_metrics_files(Call& call, const std::vector<JobGroup>& groups) {
+  std::vector<std::string> found = find_metrics_files(call, groups);
+  for (std::string& pattern : found) pattern = "--metrics " + shell_words({pattern});
+  if (!found.empty()) call.voice.say("for the metrics of these runs, use " + joined(found, " or "));
+}
+
+Result<client::Comparison> make_comparison(Call& call, const std::vector<JobGroup>& groups,
+                                           const std::string& metrics) {
+  std::vector<client::ComparedRun> runs;
+  for (const JobGroup& group : groups) {
+    auto some = collect_runs(call, group, metrics);
+    if (!some.ok()) return some.error();
+    for (client::ComparedRun& run : some.value()) run.is_local = !group.prefix.empty();
+    runs.append_range(some.value() | std::views::as_rvalue);
+  }
+  const ParsedOptions& options = call.options;
+  return client::compare_runs(std::move(runs),
+                              {metrics, options.last("sort"), options.has("reverse"),
+                               options.has("all-columns"), !options.has("metrics")});
+}
+
+/// Replaces `table` with that of the first source that has the column to sort by, or else with that
+/// of the likeliest one.
+void add_found_metrics(Call& call, const std::vector<JobGroup>& groups, client::Comparison& table) {
+  std::vector<std::string> patterns = find_metrics_files(call, groups);
+  if (!patterns.empty() && patterns.back() != wire::AskTasks::log_pattern)
+    patterns.emplace_back(wire::AskTasks::log_pattern);
+  std::string used;
+  for (const std::string& pattern : patterns) {
+    Result<client::Comparison> other = make_comparison(call, groups, pattern);
+    if (!other.ok()) call.voice.say("cannot read " + pattern + ": " + other.error().message);
+    if (!other.ok() || (!used.empty() && other.value().lacks_sort_column)) continue;
+    table = std::move(other).value();
+    used = pattern;
+    if (!table.lacks_sort_column) break;
+  }
+  if (!used.empty())
+    table.warnings.insert(table.warnings.begin(), "using --metrics " + shell_words({used}));
 }
 
 int print_comparison(Call& call) {
   const ParsedOptions& options = call.options;
   const auto selected =
-      choose_job_groups(options, call.voice, options.rest, {.details = true, .records = true});
+      choose_job_groups(options, call.voice, options.rest,
+                        {.details = true, .records = true, .whole_sweep = !options.has("diff")});
   if (!selected.ok()) return complain_for("compare", selected.error(), 1);
   if (options.has("diff")) return print_code_changes(call, selected.value());
-  std::vector<client::ComparedRun> runs;
-  for (const JobGroup& group : selected.value()) {
-    auto some = collect_runs(call, group);
-    if (!some.ok()) return complain_for("compare", some.error(), 1);
-    for (client::ComparedRun& run : some.value()) run.is_local = !group.prefix.empty();
-    runs.append_range(some.value() | std::views::as_rvalue);
-  }
-  Result<client::Comparison> compared =
-      client::compare_runs(std::move(runs), {options.last("metrics"), options.last("sort"),
-                                             options.has("reverse"), options.has("all-columns")});
+  auto compared = make_comparison(call, selected.value(), options.last("metrics"));
   if (!compared.ok()) return complain_for("compare", compared.error(), 1);
+  const bool is_text = !options.has("json") && !options.has("csv");
+  const bool finds_metrics = !options.has("metrics") &&
+                             ((is_text && terminal_width()) || compared.value().lacks_sort_column);
+  if (finds_metrics) add_found_metrics(call, selected.value(), compared.value());
   client::Comparison& table = compared.value();
   if (const auto limit = number_in<std::size_t>(options.last("limit")))
     table.order.resize(std::min(table.order.size(), *limit));
@@ -145,9 +184,9 @@ int print_comparison(Call& call) {
     call.voice.complain("the first row may not be the best run");
   const bool has_metrics = std::ranges::any_of(
       table.runs, [](const client::ComparedRun& run) { return !run.row.metrics.values.empty(); });
-  if (!has_metrics && !table.runs.empty() && !options.has("quiet") &&
-      (options.has("metrics") || (!options.has("json") && !options.has("csv"))))
-    suggest_metrics_files(call, selected.value().front());
+  if (!has_metrics && !finds_metrics && !table.runs.empty() && !options.has("quiet") &&
+      (options.has("metrics") || is_text))
+    suggest_metrics_files(call, selected.value());
   return table.problems.empty() ? status : 1;
 }
 

@@ -18,9 +18,10 @@ struct ComparedRun {
   std::shared_ptr<const wire::JobSummary> job;  ///< has a description
   wire::TaskRow row = {};
   bool is_task = false;
-  bool is_local = false;     ///< the user has named the private queue
-  GridValues values = {};    ///< of its grid, or its line of --each-line
-  std::string warning = {};  ///< why values are missing
+  bool is_local = false;             ///< the user has named the private queue
+  GridValues values = {};            ///< of its grid, or its line of --each-line
+  std::string warning = {};          ///< why values are missing
+  std::string diverged_metric = {};  ///< the loss that has become NaN; set by `compare_runs`
 
   /// "12" or "L3".
   std::string job_id() const;

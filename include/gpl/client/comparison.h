@@ -24,6 +24,7 @@ struct ComparisonOptions {
   std::string sort = {};     ///< a column
   bool is_reversed = false;
   bool has_all_columns = false;
+  bool is_found = false;  ///< gpl chose the pattern, so a run may lack the file
 };
 
 struct Comparison {
@@ -32,6 +33,7 @@ struct Comparison {
   std::vector<std::size_t> order = {};     ///< the rows to show, as positions in `runs`
   std::vector<std::string> problems = {};  ///< reasons why the table or its order may be wrong
   std::vector<std::string> warnings = {};
+  bool lacks_sort_column = false;
 };
 
 /// Requires that the runs of each job are adjacent. Code::invalid if the table is too large.

@@ -10,8 +10,8 @@
 namespace gpl::client {
 
 /// Suggests patterns for `--metrics`, without blocking. It selects candidates by name among the
-/// files of a few runs, and keeps those in which the peer finds a number. Destroying it cancels its
-/// requests. The session must outlive it.
+/// files of a few runs, and keeps those in which the peer finds a number. If there is none, it
+/// tries the logs. Destroying it cancels its requests. The session must outlive it.
 class MetricsFileSearch {
  public:
   /// Gets the patterns, best first. Called once, and must not destroy the search.
@@ -25,13 +25,14 @@ class MetricsFileSearch {
   void start(const std::vector<ChosenJob>& jobs);
 
  private:
-  void list_next_job();
+  void list_next_range();
   void read_next_candidate();
 
   Session& session_;
   Done done_;
-  std::vector<wire::AskResults> listings_;  ///< not yet requested, the next one last
-  std::vector<wire::ResultFile> files_;     ///< the candidates of one task
+  std::vector<wire::AskTasks> ranges_;
+  std::size_t searched_ = 0;             ///< ranges; each counts again for its logs
+  std::vector<wire::ResultFile> files_;  ///< the candidates in one range
   wire::AskTasks reading_;
   std::vector<std::string> candidates_;  ///< not yet read, the next one first
   std::vector<std::string> found_;

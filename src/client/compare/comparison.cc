@@ -4,12 +4,14 @@
 #include <algorithm>
 #include <cmath>
 #include <numeric>
+#include <set>
 #include <tuple>
 #include <utility>
 
 #include "client/compare/run_columns.h"
 #include "gpl/core/out_of_memory.h"
 #include "gpl/core/short_list.h"
+#include "gpl/views/metrics_file.h"
 #include "gpl/views/table_reader.h"
 
 namespace gpl::client {
@@ -45,20 +47,55 @@ void report_absence(ComparedRun& run, const std::string& message, RunMessages& w
     warnings.add(run, message);
 }
 
-void check_run_metrics(ComparedRun& run, const std::string& pattern, RunMessages& warnings) {
+void check_run_metrics(ComparedRun& run, const ComparisonOptions& options, RunMessages& warnings) {
   wire::TaskMetrics& metrics = run.row.metrics;
+  if (options.is_found && metrics.values.empty()) return;
   warnings.add(run, run.row.outcome ? metrics.note : "not ended, so the metrics may still change");
+  if (options.metrics == wire::AskTasks::log_pattern) {
+    if (metrics.values.empty())
+      report_absence(run, "its log is gone or unreachable, or has no named numbers", warnings);
+    return;
+  }
   if (run.job->description->spec.staging == StagingMode::none)
     metrics.problem =
         "gpl does not store the files of a job with --no-stage. Read them in its directory";
   else if (metrics.path.empty())
-    report_absence(run, "no output file matches " + pattern, warnings);
+    report_absence(run, "no output file matches " + options.metrics, warnings);
   else if (metrics.values.empty())
     report_absence(run, metrics.path + " has no complete record", warnings);
 }
 
+/// Finds the runs with a loss, or a metric to sort by, that does not end with a finite number.
+/// Unless it has turned into NaN, that counts only if another run has such a number.
+void mark_diverged(std::vector<ComparedRun>& runs, const std::string& sort) {
+  const auto is_finite = [](const wire::MetricValue& metric) {
+    const std::optional<double> number = views::table_number(metric.text);
+    return number && std::isfinite(*number);
+  };
+  std::set<std::string_view> finite_names;
+  for (const ComparedRun& run : runs)
+    for (const wire::MetricValue& metric : run.row.metrics.values)
+      if (is_finite(metric)) finite_names.insert(metric.name);
+  for (ComparedRun& run : runs) {
+    const std::vector<wire::MetricValue>& values = run.row.metrics.values;
+    // Hugging Face's Trainer logs a loss of NaN as 0, beside a gradient of NaN.
+    const bool has_zero_loss = std::ranges::any_of(values, [](const wire::MetricValue& metric) {
+      return has_word("loss train/loss", metric.name) && views::table_number(metric.text) == 0.0;
+    });
+    const auto diverged = std::ranges::find_if(values, [&](const wire::MetricValue& metric) {
+      if (is_finite(metric)) return false;
+      const bool is_nan = views::table_number(metric.text).has_value();
+      if (is_nan && has_zero_loss && metric.name.ends_with("grad_norm")) return true;
+      return (views::is_loss(metric.name) || sorts_by_metric(sort, metric.name)) &&
+             (metric.min.empty() ? is_nan && finite_names.contains(metric.name)
+                                 : is_nan || finite_names.contains(metric.name));
+    });
+    if (diverged != values.end()) run.diverged_metric = diverged->name;
+  }
+}
+
 struct RunSortKey {
-  enum class Rank { number, text, not_a_number, missing };
+  enum class Rank { number, text, diverged, not_a_number, missing };
   Rank rank = Rank::missing;
   double number = 0;
   std::string_view text = {};
@@ -71,31 +108,39 @@ struct RunSortKey {
   }
 };
 
-void sort_runs(Comparison& table, const ComparisonColumn& column, bool is_reversed,
+void sort_runs(Comparison& table, const ComparisonColumn& column, const ComparisonOptions& options,
                RunMessages& warnings) {
   using Rank = RunSortKey::Rank;
   std::vector<RunSortKey> keys(column.cells.size());
   std::ranges::transform(column.cells, keys.begin(), RunSortKey::of);
+  const bool is_metric = column.kind == ComparisonColumn::Kind::metric;
+  for (std::size_t i = 0; i < keys.size(); ++i)
+    if (is_metric && keys[i].rank == Rank::number && !table.runs[i].diverged_metric.empty())
+      keys[i].rank = Rank::diverged;
   std::ranges::stable_sort(table.order, [&](std::size_t one, std::size_t other) {
     if (keys[one].rank != keys[other].rank) return keys[one].rank < keys[other].rank;
-    if (is_reversed) std::swap(one, other);
+    if (options.is_reversed) std::swap(one, other);
     return std::tie(keys[one].number, keys[one].text) <
            std::tie(keys[other].number, keys[other].text);
   });
-  if (column.kind != ComparisonColumn::Kind::metric) {
+  if (!is_metric) {
     for (std::size_t i = 0; i < keys.size(); ++i)
       if (keys[i].rank == Rank::missing) warnings.add(table.runs[i], "no value for " + column.name);
     return;
   }
   for (std::size_t i = 0; i < keys.size(); ++i) {
     wire::TaskMetrics& metrics = table.runs[i].row.metrics;
-    if (keys[i].rank == Rank::missing && !metrics.values.empty())
+    if (keys[i].rank == Rank::missing && (!metrics.values.empty() || options.is_found))
       report_absence(table.runs[i],
-                     metrics.path + " has no value for " + column.key + " at its end", warnings);
+                     (metrics.path.empty() ? "it" : metrics.path) + " has no value for " +
+                         column.key + " at its end",
+                     warnings);
     if (keys[i].rank == Rank::text && metrics.problem.empty())
       metrics.problem = column.key + " is " + in_quotes(keys[i].text) + ", which is not a number";
   }
-  if (keys[table.order.front()].rank != Rank::number)
+  if (keys[table.order.front()].rank == Rank::diverged)
+    table.problems.push_back("every run with a number for " + column.key + " has diverged");
+  else if (keys[table.order.front()].rank != Rank::number)
     table.problems.push_back("no run has a number for " + column.key);
 }
 
@@ -135,6 +180,7 @@ std::string format_unknown_column(const Comparison& table, const ComparisonOptio
 }  // namespace
 
 Result<Comparison> compare_runs(std::vector<ComparedRun> runs, const ComparisonOptions& options) {
+  mark_diverged(runs, options.sort);
   Result<std::vector<ComparisonColumn>> columns =
       unless_out_of_memory([&] { return make_run_columns(runs, options); });
   if (!columns.ok()) return std::move(columns).error();
@@ -144,13 +190,14 @@ Result<Comparison> compare_runs(std::vector<ComparedRun> runs, const ComparisonO
   RunMessages warnings;
   for (ComparedRun& run : table.runs) {
     warnings.add(run, run.warning);
-    if (!options.metrics.empty()) check_run_metrics(run, options.metrics, warnings);
+    if (!options.metrics.empty()) check_run_metrics(run, options, warnings);
   }
   const ComparisonColumn* column =
       options.sort.empty() ? nullptr : find_sort_column(table, options.sort);
+  table.lacks_sort_column = column == nullptr && !options.sort.empty() && options.sort != "job";
   if (column != nullptr)
-    sort_runs(table, *column, options.is_reversed, warnings);
-  else if (!options.sort.empty() && options.sort != "job")
+    sort_runs(table, *column, options, warnings);
+  else if (table.lacks_sort_column)
     table.problems.push_back(format_unknown_column(table, options));
   else if (options.is_reversed)
     std::ranges::reverse(table.order);

@@ -4,6 +4,7 @@
 #include <cmath>
 #include <cstdio>
 
+#include "client/compare/run_columns.h"
 #include "gpl/client/comparison.h"
 #include "gpl/client/text_table.h"
 #include "gpl/views/table_reader.h"
@@ -55,6 +56,7 @@ Json compared_run_json(const Comparison& comparison, std::size_t position) {
           {"values", std::move(values)},
           {"metrics", std::move(metrics)},
           {"details", std::move(details)},
+          {"diverged", !run.diverged_metric.empty()},
           {"problem", or_null(run.row.metrics.problem)}};
 }
 
@@ -107,8 +109,10 @@ Json series_json(const ComparedRun& run) {
       points.push_back(Json::array(
           {std::bit_cast<double>(metric.points[i]), std::isfinite(y) ? Json(y) : Json()}));
     }
+    const std::string name = metric.name.substr(
+        0, metric.name.size() - (metric.name.ends_with(last_suffix) ? last_suffix.size() : 0));
     if (!points.empty())
-      list.push_back({{"name", metric.name}, {"axis", metric.axis}, {"points", std::move(points)}});
+      list.push_back({{"name", name}, {"axis", metric.axis}, {"points", std::move(points)}});
   }
   return list;
 }

@@ -42,12 +42,30 @@ bool is_equal_in_all_runs(const Comparison& comparison, const ComparisonColumn& 
          std::ranges::all_of(cells, [&](auto cell) { return cell == cells[0]; });
 }
 
+/// Speeds, counters and settings, which trainers write beside their results.
+bool is_minor_metric(const Comparison& comparison, const ComparisonColumn& column) {
+  if (column.kind != ComparisonColumn::Kind::metric) return false;
+  const auto is_in_name = [&](std::string_view word) { return column.key.contains(word); };
+  const auto describes_file = [&](const ComparedRun& run) {
+    const std::vector<wire::MetricValue>& values = run.row.metrics.values;
+    const auto at = std::ranges::find(values, column.key, &wire::MetricValue::name);
+    return at != values.end() && at->axis.empty() && !has_word("step epoch", column.key) &&
+           std::ranges::any_of(values, [](const auto& each) { return !each.axis.empty(); });
+  };
+  return std::ranges::any_of(
+             split("runtime _per_second flos grad_norm learning_rate hp_metric _vs_iterations",
+                   ' '),
+             is_in_name) ||
+         std::ranges::any_of(comparison.runs, describes_file);
+}
+
 Style style_of_cell(const ComparisonColumn& column, const ComparedRun& run,
                     const std::string& cell) {
   if (is_detail_named(column, "outcome"))
     return !run.row.outcome                         ? Style::warning
            : *run.row.outcome == Outcome{Exited{0}} ? Style::plain
                                                     : Style::bad;
+  if (is_detail_named(column, "diverged") && !cell.empty()) return Style::bad;
   const bool has_diverged = column.kind == ComparisonColumn::Kind::metric &&
                             !std::isfinite(views::table_number(cell).value_or(0));
   return has_diverged ? Style::bad : Style::plain;
@@ -97,7 +115,7 @@ std::string comparison_text(const Comparison& comparison, const ComparisonOption
                               options.sort == qualified_name(*column) ||
                               options.sort + ".last" == column->name;
     return column->kind == ComparisonColumn::Kind::value || is_detail_named(*column, "outcome") ||
-           (is_sorted_by && !holds_json_arrays(*column));
+           is_detail_named(*column, "diverged") || (is_sorted_by && !holds_json_arrays(*column));
   };
   std::vector<std::string> omitted;
   const auto omit = [&](const char* description, const auto& matches) {
@@ -111,6 +129,9 @@ std::string comparison_text(const Comparison& comparison, const ComparisonOption
   if (is_too_wide())
     omit(" equal in all runs",
          [&](const ComparisonColumn& column) { return is_equal_in_all_runs(comparison, column); });
+  if (is_too_wide())
+    omit(" of speeds and settings",
+         [&](const ComparisonColumn& column) { return is_minor_metric(comparison, column); });
   if (is_too_wide()) {
     const auto others = std::stable_partition(columns.begin(), columns.end(), is_essential);
     std::stable_partition(others, columns.end(),

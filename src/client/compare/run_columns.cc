@@ -25,13 +25,15 @@ constexpr std::size_t shown_hash_digits = 10;
 /// Splits a command at its options and NAME=VALUE arguments, so that each can be compared alone.
 RunDetails split_arguments(const std::vector<std::string>& command) {
   const auto is_in_name = [](char c) {
-    return is_alphanumeric(c) || c == '_' || c == '-' || c == '.';
+    return is_alphanumeric(c) || c == '_' || c == '-' || c == '.' || c == '/' || c == '@';
   };
   std::map<std::string, std::vector<std::string>> groups;
   std::vector<std::string>* group = &groups["command"];
   for (const std::string& argument : command) {
     TextCursor cursor(argument);
     const bool has_dashes = !cursor.take_while([](char c) { return c == '-'; }).empty();
+    // Hydra adds a key with +key=value, and its last value counts.
+    if (!has_dashes) cursor.take_while([](char c) { return c == '+'; }, 2);
     const std::string name(cursor.take_while(is_in_name));
     const bool has_value = cursor.take('=');
     if (name.empty() || views::table_number(argument) ||
@@ -41,7 +43,8 @@ RunDetails split_arguments(const std::vector<std::string>& command) {
     }
     const auto [at, is_new] = groups.try_emplace("arg." + name);
     group = &at->second;
-    if (!is_new)
+    if (!has_dashes) group->clear();
+    if (!is_new && has_dashes)
       group->push_back(argument);
     else if (has_value)
       group->emplace_back(cursor.rest());
@@ -111,6 +114,7 @@ class RunColumns {
       for (const wire::MetricValue& metric : runs_[run].row.metrics.values)
         set(ColumnKind::metric, metric.name, run, metric.text);
     }
+    add_best_values();
     add_arguments();
     add_job_details();
     add_execution();
@@ -151,11 +155,22 @@ class RunColumns {
     if (column.kind == ColumnKind::value) return differs || runs_.size() == 1;
     if (column.key == "outcome")
       return differs || runs_.size() == 1 || runs_.front().row.outcome != Outcome{Exited{0}};
-    if (column.key == "time") return true;
+    if (column.key == "time" || column.key == "diverged") return true;
     const auto is_same_value = [&](const ComparisonColumn& other) {
       return other.kind == ColumnKind::value && other.cells == column.cells;
     };
     return differs && std::ranges::none_of(columns_, is_same_value);
+  }
+
+  void add_best_values() {
+    const std::string key = options_.sort.substr(options_.sort.starts_with("metric.") ? 7 : 0);
+    if ((!key.ends_with(".min") && !key.ends_with(".max")) ||
+        positions_.contains({ColumnKind::metric, key}))
+      return;
+    for (std::size_t run = 0; run < runs_.size(); ++run)
+      for (const wire::MetricValue& metric : runs_[run].row.metrics.values)
+        if (sorts_by_metric(key, metric.name))
+          set(ColumnKind::metric, key, run, key.ends_with(".min") ? metric.min : metric.max);
   }
 
   /// If all runs have the same command, their values already show how their arguments differ.
@@ -217,6 +232,7 @@ class RunColumns {
       set(ColumnKind::detail, "worker_frameworks", run, joined(setup->frameworks, ", "));
     }
     for (std::size_t run = 0; run < runs_.size(); ++run) {
+      set(ColumnKind::detail, "diverged", run, runs_[run].diverged_metric);
       set(ColumnKind::detail, "outcome", run, format_run_state(runs_[run]));
       set(ColumnKind::detail, "time", run, format_run_seconds(runs_[run]));
     }
@@ -234,6 +250,14 @@ class RunColumns {
 Result<std::vector<ComparisonColumn>> make_run_columns(const std::vector<ComparedRun>& runs,
                                                        const ComparisonOptions& options) {
   return RunColumns(runs, options).make();
+}
+
+bool sorts_by_metric(std::string_view sort, std::string_view metric) {
+  if (sort.starts_with("metric.")) sort.remove_prefix(7);
+  if (sort == metric) return true;
+  if (metric.ends_with(last_suffix)) metric.remove_suffix(last_suffix.size());
+  TextCursor cursor(sort);
+  return cursor.take(metric) && (cursor.at_end() || has_word(".min .max", cursor.rest()));
 }
 
 std::string qualified_name(const ComparisonColumn& column) {

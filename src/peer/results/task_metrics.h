@@ -9,11 +9,11 @@
 #include "peer/results/result_merge.h"
 #include "peer/results/result_reader.h"
 
-/// Finds the metrics file of each task. Every holder parses its own version, and `merge_results`
-/// then selects the one that `gpl get` would download.
+/// Finds the metrics files of each task. Every holder parses its own versions, and `merge_results`
+/// then selects those that `gpl get` would download.
 namespace gpl::peer {
 
-/// Reports this peer's newest matching file of each task, and the listing that selection needs.
+/// Reports this peer's matching files of each task, and the listing that selection needs.
 /// Reads on the pool. `done` is dropped with `guard`.
 void read_own_metrics(const LooseFileSources& sources, ResultReader& reader,
                       const wire::AskTasks& request, const Ticket& guard,

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "gpl/core/text.h"
+#include "gpl/views/metrics_file.h"
 
 namespace gpl::views {
 namespace {
@@ -48,6 +49,17 @@ std::string find_other_format(const Table& table) {
   return "";
 }
 
+/// Hugging Face's file has the Trainer's internal state before its metrics.
+void tidy_trainer_state(std::vector<wire::MetricValue>& values) {
+  std::erase_if(values, [](const wire::MetricValue& value) {
+    return value.axis.empty() && (value.name == "log_history" || value.name.starts_with("is_") ||
+                                  value.name.starts_with("stateful_callbacks."));
+  });
+  std::ranges::stable_sort(values, {}, [](const wire::MetricValue& value) {
+    return std::pair(value.axis.empty(), !is_loss(value.name));
+  });
+}
+
 }  // namespace
 
 void MetricRows::add(const Table& table, TableRecord& record, bool is_skipped) {
@@ -56,7 +68,7 @@ void MetricRows::add(const Table& table, TableRecord& record, bool is_skipped) {
     const std::string lower = to_lower(table.columns[numbers_.size()]);
     Column& column = numbers_.emplace_back();
     if (!prefix_ || !series_.has_column(name))
-      column.number = series_.number_of(name, prefix_.has_value());
+      column.number = series_.number_of(name, prefix_.has_value(), prefix_.value_or("").size());
     if (has_word("metric metric_name name key tag variable", lower)) column.role = Role::name;
     if (has_word("value metric_value", lower)) column.role = Role::value;
     if (has_word("split phase stage mode subset", lower)) column.role = Role::qualifier;
@@ -97,6 +109,8 @@ void MetricRows::add(const Table& table, TableRecord& record, bool is_skipped) {
   if (!is_skipped) series_.add_row(record.fields);
   if (!is_skipped && value && !name.empty())
     add_named_value(prefix_.value_or("") + qualifiers + name, *value, has_other && !has_axis);
+  else if (!is_skipped && has_axis && !qualifiers.empty() && !prefix_)
+    add_split_values(record, qualifiers);
   if (prefix_ || record.fields.empty()) return;
   starts_with_names_ =
       starts_with_names_ && !record.fields[0].is_null && !is_number_field(record.fields[0]);
@@ -110,11 +124,24 @@ void MetricRows::add_named_value(const std::string& name, const std::string& tex
   is_long_form_ = true;
   if (series_.has_column(name) || name.size() > max_name_bytes) return;
   const std::optional<std::size_t> number = series_.number_of(name, true);
-  if (number && is_before_first_step_ && points_ == 0 && series_.has_value(*number)) return;
+  if (number && is_before_first_step_ && series_.has_value(*number))
+    return series_.add_point(*number, text);
   using Earlier = MetricSeries::Earlier;
   const Earlier earlier = number ? series_.add_value(*number, text) : Earlier::none;
   if (earlier == Earlier::in_step || (earlier == Earlier::some && is_ambiguous))
     repeated_name_ = name;
+}
+
+/// In a table such as epoch,split,loss, the column loss alternates between several series.
+void MetricRows::add_split_values(const TableRecord& record, const std::string& qualifiers) {
+  for (const TableField& field : record.fields) {
+    const std::string name = series_.name_of(field.column);
+    if (!is_number_field(field) || axis_kind_of(name) || series_.has_column(qualifiers + name))
+      continue;
+    series_.omit_curve(field.column);
+    if (const auto number = series_.number_of(qualifiers + name, true))
+      series_.add_value(*number, field.text);
+  }
 }
 
 /// pandas saves a column as {"loss": {"0": 0.9, "1": 0.5}}, which has become loss.0 and loss.1.
@@ -127,6 +154,7 @@ void MetricRows::add_numbered_keys() {
       continue;
     const std::string name = key.substr(0, dot) + ".last";
     if (series_.has_column(name)) continue;
+    series_.omit_curve(field.column);
     if (const auto number = series_.number_of(name, true))
       series_.add_value(*number, field.is_null ? "NaN" : field.text);
   }
@@ -139,25 +167,23 @@ void MetricRows::add_histories() {
     if (field.text.starts_with('['))
       sources.emplace_back(series_.name_of(field.column), field.text);
   if (sources.empty()) return;
-  // The other members describe the whole run, and are no point of a curve.
-  if (points_ > 0) series_ = MetricSeries(points_);
   series_.pin_values();
   std::vector<std::pair<std::size_t, NumberArray>> arrays;
   for (const auto& [key, source] : sources) {
     if (NumberArray::is_valid(source)) {
-      const std::string name = points_ > 0 ? key : key + ".last";
+      const std::string name = key + ".last";
       if (series_.has_column(name)) continue;
       if (const auto number = series_.number_of(name, true)) arrays.emplace_back(*number, source);
       continue;
     }
+    is_trainer_state_ = is_trainer_state_ || key == "log_history";
     prefix_ = key == "log_history" ? "" : key + ".";
     start_table();
     // Any other array stays text.
     (void)read_table(std::string(source), {},
                      [this](const Table& table, TableRecord& record) { add(table, record); });
   }
-  const auto axis = points_ > 0 ? series_.number_of("index", true) : std::nullopt;
-  for (std::size_t index = 0; !arrays.empty(); ++index) {
+  while (!arrays.empty()) {
     std::vector<TableField> fields;
     std::erase_if(arrays, [&](auto& array) {
       const std::optional<std::string_view> element = array.second.next();
@@ -165,7 +191,6 @@ void MetricRows::add_histories() {
       return !element;
     });
     if (fields.empty()) break;
-    if (axis) fields.push_back({*axis, std::to_string(index)});
     series_.add_row(fields);
   }
 }
@@ -196,8 +221,8 @@ void MetricRows::note_doubtful_rows(const Table& table, std::vector<std::string>
                     ", counts. Each metric needs its own column, or the header metric,value");
 }
 
-Result<std::vector<std::vector<wire::MetricValue>>> MetricRows::finish(
-    const Table& table, std::vector<std::string>& notes) {
+Result<std::vector<wire::MetricValue>> MetricRows::finish(const Table& table,
+                                                          std::vector<std::string>& notes) {
   if (table.columns.size() == 2 && starts_with_names_) {
     std::string value = table.columns[1];
     std::ranges::replace(value, ',', '.');
@@ -205,14 +230,17 @@ Result<std::vector<std::vector<wire::MetricValue>>> MetricRows::finish(
       return Error{Code::invalid,
                    "it has name,value rows and no header. Add the header metric,value"};
   }
-  if (table.is_json && records_ == 1 && points_ == 0) add_numbered_keys();
-  if (table.is_json && records_ == 1) add_histories();
-  Result<std::vector<std::vector<wire::MetricValue>>> records = series_.finish(notes);
-  if (!records.ok() || points_ > 0) return records;
+  if (table.is_json && records_ == 1) {
+    add_histories();
+    add_numbered_keys();
+  }
+  Result<std::vector<wire::MetricValue>> values = series_.finish(notes);
+  if (!values.ok()) return values;
+  if (is_trainer_state_) tidy_trainer_state(values.value());
   const auto is_number = [](const wire::MetricValue& value) {
     return table_number(value.text).has_value();
   };
-  if (records.value().empty() || std::ranges::none_of(records.value().front(), is_number)) {
+  if (std::ranges::none_of(values.value(), is_number)) {
     if (std::string format = find_other_format(table); !format.empty())
       return Error{Code::invalid, std::move(format)};
     if (records_ > 0 && std::ranges::none_of(first_, is_number_field))
@@ -224,7 +252,7 @@ Result<std::vector<std::vector<wire::MetricValue>>> MetricRows::finish(
   if (is_before_first_step_ && !is_long_form_)
     notes.emplace_back("its last record counts, although the first one has a later step");
   note_doubtful_rows(table, notes);
-  return records;
+  return values;
 }
 
 }  // namespace gpl::views

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
@@ -16,8 +15,6 @@ namespace gpl::views {
 /// and the arrays of a history. The records may come from several tables, one after the other.
 class MetricRows {
  public:
-  explicit MetricRows(std::uint32_t points) : series_(points), points_(points) {}
-
   /// Call this before the first record of each table.
   void start_table() { numbers_.clear(); }
   /// May move from the record. One that `is_skipped` only shows how the file starts.
@@ -25,8 +22,8 @@ class MetricRows {
   MetricSeries& series() { return series_; }
 
   /// `table` is the file's first one. Code::invalid names the reason why there is no metric.
-  Result<std::vector<std::vector<wire::MetricValue>>> finish(const Table& table,
-                                                             std::vector<std::string>& notes);
+  Result<std::vector<wire::MetricValue>> finish(const Table& table,
+                                                std::vector<std::string>& notes);
 
  private:
   enum class Role { other, name, value, qualifier, step, epoch, axis };
@@ -36,12 +33,12 @@ class MetricRows {
   };
 
   void add_named_value(const std::string& name, const std::string& text, bool is_ambiguous);
+  void add_split_values(const TableRecord& record, const std::string& qualifiers);
   void add_numbered_keys();
   void add_histories();
   void note_doubtful_rows(const Table& table, std::vector<std::string>& notes) const;
 
   MetricSeries series_;
-  std::uint32_t points_;
   std::vector<Column> numbers_;        ///< by column of the current table
   std::optional<std::string> prefix_;  ///< while the records of a history are added
   std::vector<TableField> first_;
@@ -49,6 +46,7 @@ class MetricRows {
   std::size_t records_ = 0;
   bool starts_with_names_ = true;  ///< no record starts with a number or an empty cell
   bool is_long_form_ = false;
+  bool is_trainer_state_ = false;
   std::string repeated_name_;
   std::string first_step_;
   bool is_before_first_step_ = false;  ///< the last record is, as in a file with the newest first

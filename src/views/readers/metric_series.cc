@@ -1,6 +1,8 @@
 #include "views/readers/metric_series.h"
 
 #include <algorithm>
+#include <cmath>
+#include <limits>
 #include <numeric>
 #include <utility>
 
@@ -12,6 +14,8 @@ namespace {
 constexpr std::size_t max_metric_record_bytes = 32U << 10U;
 constexpr std::size_t max_metric_text_bytes = 200;
 constexpr std::size_t max_rows_of_step = 8;
+constexpr auto step_position = static_cast<std::size_t>(AxisKind::step);
+constexpr auto epoch_position = static_cast<std::size_t>(AxisKind::epoch);
 
 std::string shortened_metric(std::string text) {
   if (text.size() > max_metric_text_bytes) text.replace(max_metric_text_bytes, text.size(), "...");
@@ -22,13 +26,10 @@ bool starts_like_number(const std::string& text) {
   return !text.empty() && (is_digit(text[0]) || table_number(text).has_value());
 }
 
-Error metric_record_too_large() {
-  return {Code::too_large, "the names and values of a record exceed 32 KiB"};
-}
-
 }  // namespace
 
-std::optional<std::size_t> MetricSeries::number_of(std::string_view name, bool is_derived) {
+std::optional<std::size_t> MetricSeries::number_of(std::string_view name, bool is_derived,
+                                                   std::size_t prefix_bytes) {
   if (const auto at = numbers_.find(name); at != numbers_.end()) {
     metrics_[at->second].is_derived = metrics_[at->second].is_derived && is_derived;
     return at->second;
@@ -38,10 +39,11 @@ std::optional<std::size_t> MetricSeries::number_of(std::string_view name, bool i
     (is_derived ? has_dropped_names_ : has_dropped_columns_) = true;
     return std::nullopt;
   }
-  if (name == "step") step_column_ = metrics_.size();
-  if (name == "epoch") epoch_column_ = metrics_.size();
+  const std::string_view column = name.substr(prefix_bytes);
+  const std::optional<AxisKind> kind = axis_kind_of(column);
+  const bool is_clock = has_word("timestamp _timestamp wall_time", column);
   numbers_.emplace(name, metrics_.size());
-  metrics_.push_back({std::string(name), is_derived});
+  metrics_.push_back({std::string(name), is_derived, !kind && !is_clock, kind});
   return metrics_.size() - 1;
 }
 
@@ -50,10 +52,9 @@ bool MetricSeries::has_column(std::string_view name) const {
   return at != numbers_.end() && !metrics_[at->second].is_derived;
 }
 
-bool MetricSeries::is_complete() const {
-  return rows_ > 0 && std::ranges::all_of(metrics_, [](const Metric& metric) {
-           return !metric.is_derived && metric.has_value();
-         });
+void MetricSeries::pin_values() {
+  pinned_rows_ = rows_;
+  for (Metric& metric : metrics_) metric.points.clear();
 }
 
 /// Loggers such as Lightning's write the training and validation metrics of a step separately.
@@ -63,30 +64,27 @@ bool MetricSeries::is_in_last_step(const Metric& metric) const {
 
 void MetricSeries::start_row(std::span<const TableField> fields) {
   ++rows_;
-  std::string_view step;
-  std::string_view epoch;
+  const auto before = positions_;
+  positions_.fill(std::numeric_limits<double>::quiet_NaN());
   for (const TableField& field : fields) {
-    if (field.column == step_column_ && !field.is_null) step = field.text;
-    if (field.column == epoch_column_ && !field.is_null) epoch = field.text;
+    const std::optional<AxisKind> kind = metrics_[field.column].axis_kind;
+    if (!kind || !std::isnan(positions_[static_cast<std::size_t>(*kind)])) continue;
+    if (const auto position = table_number(field.text); position && std::isfinite(*position)) {
+      positions_[static_cast<std::size_t>(*kind)] = *position;
+      axes_[static_cast<std::size_t>(*kind)] = field.column;
+    }
   }
   // Some programs count the steps of each epoch from the start.
-  if (step.empty() || step != step_ || (!epoch.empty() && !epoch_.empty() && epoch != epoch_))
+  if (positions_[step_position] != before[step_position] ||
+      std::islessgreater(positions_[epoch_position], before[epoch_position]))
     step_start_row_ = rows_;
-  step_ = step;
-  epoch_ = epoch;
-  if (max_points_ == 0) return;
-  if (rows_ > rows_per_point_ * 2 * max_points_) {
-    merge_points(max_points_);
-    rows_per_point_ *= 2;
-  }
-  if (rows_ > rows_per_point_ * points_.size()) points_.emplace_back();
 }
 
 void MetricSeries::add_row(std::span<const TableField> fields) {
   start_row(fields);
   ColumnSet filled;
   for (const TableField& field : fields)
-    if (!step_.empty() && !field.is_null && starts_like_number(field.text))
+    if (!std::isnan(positions_[step_position]) && !field.is_null && starts_like_number(field.text))
       filled.set(field.column);
   if (filled != *filled_) filled_ = std::make_shared<ColumnSet>(filled);
   for (const TableField& field : fields) {
@@ -118,8 +116,7 @@ MetricSeries::Earlier MetricSeries::add_value(std::size_t number, std::string_vi
   Metric& metric = metrics_[number];
   // One byte beyond the limit shows that a text was cut.
   metric.text = text.substr(0, max_metric_text_bytes + 1);
-  if (max_points_ > 0 && metric.has_curve && table_number(metric.text))
-    points_.back()[number] = metric.text;
+  add_point(number, text);
   metric.gap = 0;
   const std::size_t earlier = std::exchange(metric.row, rows_);
   return earlier == 0                ? Earlier::none
@@ -127,17 +124,31 @@ MetricSeries::Earlier MetricSeries::add_value(std::size_t number, std::string_vi
                                      : Earlier::in_step;
 }
 
-/// A later value replaces an earlier one, so that a rarely logged metric is not skipped.
-void MetricSeries::merge_points(std::size_t count) {
-  if (points_.size() <= count) return;
-  std::vector<Point> merged(count);
-  for (std::size_t i = points_.size(); i-- > 0;)
-    merged[i * count / points_.size()].merge(points_[i]);
-  points_ = std::move(merged);
+void MetricSeries::add_point(std::size_t number, std::string_view text) {
+  Metric& metric = metrics_[number];
+  const std::optional<double> y = metric.has_curve ? table_number(text) : std::nullopt;
+  if (!y) return;
+  const std::size_t max_points =
+      std::clamp<std::size_t>((std::size_t{1} << 20U) / metrics_.size(), 512, 1U << 16U);
+  if (metric.points.size() >= max_points) sample_points(metric.points, max_points / 2);
+  metric.points.push_back(
+      {{metric.points.empty() ? 0 : metric.points.back().x + 1, *y}, positions_});
+  for (std::size_t i = 0; i < axis_kind_count; ++i)
+    if (!std::isnan(positions_[i])) metric.axes[i] = axes_[i];
 }
 
-Result<std::vector<wire::MetricValue>> MetricSeries::last_values(
-    std::vector<std::string>& notes) const {
+wire::MetricValue MetricSeries::value_of(const Metric& metric) const {
+  wire::MetricValue value{metric.name, metric.has_value() ? shortened_metric(metric.text) : ""};
+  if (metric.points.empty() || !metric.has_curve) return value;
+  std::optional<AxisKind> kind;
+  set_curve(value, make_curve(metric.points, kind));
+  set_extremes(value);
+  value.axis =
+      kind ? name_of(metric.axes[static_cast<std::size_t>(*kind)]) : std::string(index_axis);
+  return value;
+}
+
+Result<std::vector<wire::MetricValue>> MetricSeries::finish(std::vector<std::string>& notes) const {
   const auto is_current = [&](const Metric& metric) {
     return !metric.is_derived && (metric.row <= pinned_rows_ || is_in_last_step(metric));
   };
@@ -150,10 +161,11 @@ Result<std::vector<wire::MetricValue>> MetricSeries::last_values(
   std::size_t bytes = 0;
   for (const std::size_t number : order) {
     const Metric& metric = metrics_[number];
-    if (!metric.has_value()) continue;
+    if (!metric.has_value() && metric.points.empty()) continue;
     bytes += metric.name.size() + shortened_metric(metric.text).size();
     fits[number] = bytes <= max_metric_record_bytes;
-    if (!fits[number] && is_current(metric)) return metric_record_too_large();
+    if (!fits[number] && is_current(metric))
+      return Error{Code::too_large, "the names and values of a record exceed 32 KiB"};
   }
   std::vector<wire::MetricValue> record;
   std::string earlier;
@@ -163,8 +175,9 @@ Result<std::vector<wire::MetricValue>> MetricSeries::last_values(
     if (emptied.empty() && metric.row > 0 && !metric.has_value() && table_number(metric.text))
       emptied = metric.name;
     if (!fits[number]) continue;
-    record.push_back({metric.name, shortened_metric(metric.text)});
-    if (earlier.empty() && !metric.is_derived && !is_current(metric)) earlier = metric.name;
+    record.push_back(value_of(metric));
+    if (earlier.empty() && metric.has_value() && !metric.is_derived && !is_current(metric))
+      earlier = metric.name;
   }
   if (!earlier.empty())
     notes.push_back("metrics that the last step lacks, such as " + in_quotes(earlier) +
@@ -174,28 +187,6 @@ Result<std::vector<wire::MetricValue>> MetricSeries::last_values(
   if (has_dropped_names_ || has_dropped_columns_ || bytes > max_metric_record_bytes)
     notes.emplace_back("it has too many metrics, and some were left out");
   return record;
-}
-
-Result<std::vector<std::vector<wire::MetricValue>>> MetricSeries::finish(
-    std::vector<std::string>& notes) {
-  std::vector<std::vector<wire::MetricValue>> records;
-  if (max_points_ == 0 && rows_ > 0) {
-    Result<std::vector<wire::MetricValue>> last = last_values(notes);
-    if (!last.ok()) return std::move(last).error();
-    records.push_back(std::move(last).value());
-  }
-  merge_points(max_points_);
-  for (const Point& point : points_) {
-    std::vector<wire::MetricValue>& record = records.emplace_back();
-    std::size_t bytes = 0;
-    for (const auto& [number, text] : point) {
-      if (!metrics_[number].has_curve) continue;
-      record.push_back({metrics_[number].name, text});
-      bytes += metrics_[number].name.size() + text.size();
-    }
-    if (bytes > max_metric_record_bytes) return metric_record_too_large();
-  }
-  return records;
 }
 
 }  // namespace gpl::views

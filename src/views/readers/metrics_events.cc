@@ -2,8 +2,7 @@
 #include <algorithm>
 #include <array>
 #include <bit>
-#include <charconv>
-#include <map>
+#include <format>
 #include <protozero/pbf_reader.hpp>
 #include <utility>
 
@@ -52,19 +51,12 @@ std::int64_t proto_varint(protozero::data_view message, std::uint32_t number) {
   return fields.next(number, pbf_wire_type::varint) ? fields.get_int64() : 0;
 }
 
-std::string format_real(double number, bool is_float) {
-  std::array<char, 32> text = {};
-  return {text.data(), std::to_chars(text.data(), text.data() + text.size(), number,
-                                     std::chars_format::general, is_float ? 7 : 15)
-                           .ptr};
-}
-
 /// Returns the float or double of a Summary.Value, or nothing if it is not a scalar.
 std::optional<std::string> format_scalar(protozero::data_view value) {
   constexpr std::uint32_t simple_value = 2, tensor_field = 8, metadata = 9;
   constexpr std::uint32_t dtype = 1, shape = 2, content = 4, float_val = 5, double_val = 6;
   if (protozero::pbf_reader fields(value); fields.next(simple_value, pbf_wire_type::fixed32))
-    return format_real(fields.get_float(), true);
+    return std::format("{}", fields.get_float());
   const protozero::data_view plugin = proto_bytes(proto_bytes(proto_bytes(value, metadata), 1), 1);
   const protozero::data_view tensor = proto_bytes(value, tensor_field);
   const std::int64_t type = proto_varint(tensor, dtype);  // 1: float, 2: double
@@ -75,9 +67,9 @@ std::optional<std::string> format_scalar(protozero::data_view value) {
   if (packed.empty()) packed = proto_bytes(tensor, type == 1 ? float_val : double_val);
   const std::string_view bytes(packed.data(), packed.size());
   if (bytes.size() == sizeof(float))
-    return format_real(std::bit_cast<float>(static_cast<std::uint32_t>(read_u32(bytes, 0))), true);
+    return std::format("{}", std::bit_cast<float>(static_cast<std::uint32_t>(read_u32(bytes, 0))));
   if (bytes.size() != sizeof(double)) return std::nullopt;
-  return format_real(std::bit_cast<double>(read_u64(bytes, 0)), false);
+  return std::format("{}", std::bit_cast<double>(read_u64(bytes, 0)));
 }
 
 /// Skips an event that is not a valid message.
@@ -108,7 +100,7 @@ bool is_event_header(std::string_view bytes) {
   return bytes.size() == event_header_bytes && has_event_checksum(bytes);
 }
 
-Result<MetricsReading> read_event_metrics(const MetricsSource& source, std::uint32_t points) {
+Result<MetricsReading> read_event_metrics(const MetricsSource& source) {
   std::string block;
   std::uint64_t block_start = 0;
   const auto read = [&](std::uint64_t offset, std::uint64_t size) -> Result<std::string_view> {
@@ -121,7 +113,7 @@ Result<MetricsReading> read_event_metrics(const MetricsSource& source, std::uint
     }
     return std::string_view(block).substr(offset - block_start, size);
   };
-  MetricSeries series(points);
+  MetricSeries series;
   std::uint64_t offset = 0;
   const auto damaged = [&] {
     return Error{Code::invalid, "the event at byte " + std::to_string(offset) + " is damaged"};
@@ -147,17 +139,9 @@ Result<MetricsReading> read_event_metrics(const MetricsSource& source, std::uint
   if (offset < source.size_bytes)
     notes.emplace_back("the last event is incomplete, and was skipped");
   if (series.rows() == 0) notes.emplace_back("this TensorBoard event file has no scalars");
-  Result<std::vector<std::vector<wire::MetricValue>>> records = series.finish(notes);
-  if (!records.ok()) return std::move(records).error();
-  return MetricsReading{std::move(records).value(), std::move(notes)};
-}
-
-bool is_event_file(std::string_view path) {
-  return path.substr(path.rfind('/') + 1).find("tfevents") != std::string_view::npos;
-}
-
-wire::TaskMetrics merge_event_files(std::vector<wire::TaskMetrics> files, bool /*has_points*/) {
-  return std::ranges::max(files, {}, &wire::TaskMetrics::mtime_ns);
+  Result<std::vector<wire::MetricValue>> values = series.finish(notes);
+  if (!values.ok()) return std::move(values).error();
+  return MetricsReading{std::move(values).value(), std::move(notes)};
 }
 
 }  // namespace gpl::views

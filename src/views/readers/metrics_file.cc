@@ -26,25 +26,32 @@ wire::TaskMetrics unreadable_metrics(const MetricsSource& source, const std::str
   return {.path = source.path, .problem = source.path + ": " + reason};
 }
 
-Result<MetricsReading> read_any_metrics(const MetricsSource& source, std::uint32_t points) {
+Result<MetricsReading> read_any_metrics(const MetricsSource& source) {
+  if (source.is_log) return read_log_metrics(source);
   const Result<std::string> start =
       source.read(0, std::min<std::uint64_t>(source.size_bytes, event_header_bytes));
   if (!start.ok()) return start.error();
-  if (is_event_header(start.value())) return read_event_metrics(source, points);
-  Result<MetricsReading> read = read_text_metrics(source, points);
-  if (read.ok() && !read.value().records.empty() && ends_inside_number(source))
+  if (is_event_header(start.value())) return read_event_metrics(source);
+  Result<MetricsReading> read = read_text_metrics(source);
+  if (read.ok() && !read.value().values.empty() && ends_inside_number(source))
     read.value().notes.emplace_back("the last line has no line end, and may be incomplete");
   return read;
 }
 
 }  // namespace
 
-wire::TaskMetrics read_metrics(const MetricsSource& source, std::uint32_t points) {
-  Result<MetricsReading> read =
-      unless_out_of_memory([&] { return read_any_metrics(source, points); });
+std::string partial_reading_note(const MetricsSource& source) {
+  return "best values, and metrics that its last " + format_memory_size(source.part_bytes()) +
+         " lack, were not searched for" +
+         (source.size_bytes <= max_parsed_metrics_bytes ? " in time. Repeat the command" : "");
+}
+
+wire::TaskMetrics read_metrics(const MetricsSource& source) {
+  Result<MetricsReading> read = unless_out_of_memory([&] { return read_any_metrics(source); });
   if (!read.ok()) return unreadable_metrics(source, read.error().message);
-  wire::TaskMetrics metrics{.path = source.path};
-  if (!read.value().records.empty()) metrics.values = std::move(read.value().records.back());
+  wire::TaskMetrics metrics{.path = source.path, .values = std::move(read.value().values)};
+  if (read.value().is_partial && !source.needs_curves)
+    for (wire::MetricValue& value : metrics.values) value = {value.name, value.text};
   const std::vector<std::string>& notes = read.value().notes;
   if (const auto shown = std::min(std::ssize(notes), max_metrics_notes); shown > 0)
     metrics.note = source.path + ": " + joined({notes.end() - shown, notes.end()}, "; ");
@@ -52,8 +59,8 @@ wire::TaskMetrics read_metrics(const MetricsSource& source, std::uint32_t points
 }
 
 wire::TaskMetrics read_chunked_metrics(
-    MetricsSource source, const std::function<Result<std::string>(std::uint64_t index)>& read_chunk,
-    std::uint32_t points) {
+    MetricsSource source,
+    const std::function<Result<std::string>(std::uint64_t index)>& read_chunk) {
   std::optional<std::uint64_t> cached_index;
   std::string cached;
   source.read = [&](std::uint64_t offset, std::uint64_t count) -> Result<std::string> {
@@ -72,11 +79,10 @@ wire::TaskMetrics read_chunked_metrics(
     }
     return bytes;
   };
-  return read_metrics(source, points);
+  return read_metrics(source);
 }
 
-wire::TaskMetrics read_metrics_file(int file, MetricsSource source, const std::string& hash,
-                                    std::uint32_t points) {
+wire::TaskMetrics read_metrics_file(int file, MetricsSource source, const std::string& hash) {
   struct stat status = {};
   if (::fstat(file, &status) != 0 || !S_ISREG(status.st_mode))
     return unreadable_metrics(source, "it is missing, unreadable or not a regular file");
@@ -91,14 +97,14 @@ wire::TaskMetrics read_metrics_file(int file, MetricsSource source, const std::s
         return damaged;
       return *std::move(bytes);
     };
-    return read_chunked_metrics(std::move(source), read_chunk, points);
+    return read_chunked_metrics(std::move(source), read_chunk);
   }
   source.size_bytes = size_bytes;
   source.read = [file](std::uint64_t offset, std::uint64_t count) -> Result<std::string> {
     if (auto bytes = artifact::read_exactly(file, offset, count)) return *std::move(bytes);
     return Error{Code::io, "the read failed, or the file was truncated meanwhile"};
   };
-  return read_metrics(source, points);
+  return read_metrics(source);
 }
 
 Status validate_metrics_pattern(const std::string& pattern) {
@@ -108,14 +114,6 @@ Status validate_metrics_pattern(const std::string& pattern) {
     return Error{Code::invalid, "the metrics file " + in_quotes(pattern) +
                                     " must be a relative path inside the job's directory"};
   return success();
-}
-
-std::string find_metrics_ambiguity(const std::vector<std::string>& paths) {
-  if (paths.size() < 2 ||
-      (paths.size() <= max_event_files && std::ranges::all_of(paths, is_event_file)))
-    return "";
-  return "several files match, such as " + paths[0] + " and " + paths[1] + ". Name only one" +
-         (is_event_file(paths[0]) ? ", or at most " + counted(max_event_files, "event file") : "");
 }
 
 }  // namespace gpl::views

@@ -12,7 +12,6 @@ namespace gpl::views {
 namespace {
 
 constexpr std::uint64_t first_head_bytes = 2048;
-constexpr std::uint64_t first_tail_bytes = 16U << 10U;
 constexpr std::uint64_t text_block_bytes = 1U << 20U;
 constexpr std::uint64_t max_whole_file_bytes = 16U << 20U;
 
@@ -40,19 +39,19 @@ Result<Table> check_table(std::string text) {
 }
 
 Result<MetricsReading> finish_reading(MetricRows& rows, const Table& table,
-                                      std::vector<std::string> notes) {
-  Result<std::vector<std::vector<wire::MetricValue>>> records = rows.finish(table, notes);
-  if (!records.ok()) return std::move(records).error();
-  return MetricsReading{std::move(records).value(), std::move(notes)};
+                                      std::vector<std::string> notes, bool is_partial = false) {
+  Result<std::vector<wire::MetricValue>> values = rows.finish(table, notes);
+  if (!values.ok()) return std::move(values).error();
+  return MetricsReading{std::move(values).value(), std::move(notes), is_partial};
 }
 
-Result<MetricsReading> read_whole_text(const MetricsSource& source, std::uint32_t points) {
+Result<MetricsReading> read_whole_text(const MetricsSource& source) {
   if (source.size_bytes > max_whole_file_bytes)
     return Error{Code::too_large,
                  "a file over 16 MiB must be readable UTF-8 with one valid record on each line"};
   Result<std::string> bytes = source.read(0, source.size_bytes);
   if (!bytes.ok()) return std::move(bytes).error();
-  MetricRows rows(points);
+  MetricRows rows;
   const Result<Table> table =
       read_table(std::move(bytes).value(),
                  {.allows_cut_end = true,
@@ -116,8 +115,8 @@ class LineScan {
   /// A killed writer leaves half a line, or NUL bytes, which its successor continues.
   enum class BadLines { fail, skip };
 
-  LineScan(const MetricsSource& source, const TextHead& head, std::uint32_t points, BadLines bad)
-      : source_(source), head_(head), rows_(points), skips_(bad == BadLines::skip) {}
+  LineScan(const MetricsSource& source, const TextHead& head, BadLines bad)
+      : source_(source), head_(head), skips_(bad == BadLines::skip) {}
 
   /// Adds the whole lines between the offsets. Returns false if they cannot be read or parsed.
   bool add_range(std::uint64_t start, std::uint64_t end) {
@@ -139,10 +138,12 @@ class LineScan {
 
   const MetricSeries& series() { return rows_.series(); }
 
-  Result<MetricsReading> finish(std::vector<std::string> notes) {
-    notes.insert(notes.begin(), notes_.begin(), notes_.end());
+  /// `omission` is the note on lines that were not added.
+  Result<MetricsReading> finish(const std::string& omission = "") {
+    std::vector<std::string> notes = notes_;
+    if (!omission.empty()) notes.push_back(omission);
     if (skipped_ > 0) notes.push_back("skipped " + counted(skipped_, "invalid line"));
-    return finish_reading(rows_, head_.table, std::move(notes));
+    return finish_reading(rows_, head_.table, std::move(notes), !omission.empty());
   }
 
  private:
@@ -194,71 +195,49 @@ class LineScan {
 
 using ScanResult = std::optional<Result<MetricsReading>>;  ///< nothing: some lines are invalid
 
-/// Samples a large file in evenly spaced windows.
-ScanResult scan_curves(const MetricsSource& source, const TextHead& head, std::uint32_t points,
-                       LineScan::BadLines bad) {
-  constexpr std::uint64_t windows = 128;
-  constexpr std::uint64_t window_bytes = 64U << 10U;
-  const std::uint64_t size = source.size_bytes;
-  LineScan scan(source, head, points, bad);
-  if (size <= windows * window_bytes + head.text.size())
-    return scan.add_range(0, size) ? ScanResult(scan.finish({})) : std::nullopt;
-  for (std::uint64_t i = 0; i < windows; ++i) {
-    const std::uint64_t start = (size - window_bytes) * i / (windows - 1);
-    if (!scan.add_range(start, start + window_bytes)) return std::nullopt;
-  }
-  return scan.finish({});
-}
-
 /// Reads only the last step, of a file whose other lines are too many or too irregular.
 ScanResult scan_last_step(const MetricsSource& source, const TextHead& head,
                           const std::string& reason) {
   constexpr std::size_t min_rows = 8;
   for (std::uint64_t tail = first_head_bytes; tail <= text_block_bytes; tail *= 8) {
-    LineScan scan(source, head, 0, LineScan::BadLines::fail);
+    LineScan scan(source, head, LineScan::BadLines::fail);
     if (!scan.add_range(source.size_bytes - std::min(tail, source.size_bytes), source.size_bytes))
       break;
     if (scan.series().rows() >= min_rows)
-      return scan.finish({"only its last lines were read, because " + reason});
+      return scan.finish("only its last lines were read, because " + reason);
   }
   return std::nullopt;
 }
 
-/// A CSV header names all metrics, so a short tail suffices if it has a value for each of them.
-ScanResult scan_last_values(const MetricsSource& source, const TextHead& head,
-                            LineScan::BadLines bad) {
+/// Parses a file that is too large only at its end, or for curves in evenly spaced windows.
+ScanResult scan_lines(const MetricsSource& source, const TextHead& head, LineScan::BadLines bad) {
   const std::uint64_t size = source.size_bytes;
-  const std::uint64_t max_tail = std::max(source.max_parsed_bytes, text_block_bytes);
-  for (std::uint64_t tail = head.table.is_json ? source.max_parsed_bytes : first_tail_bytes;;
-       tail = std::min(tail * 8, max_tail)) {
-    LineScan scan(source, head, 0, bad);
-    if (!scan.add_range(size - std::min(tail, size), size)) return std::nullopt;
-    if (scan.series().has_dropped_columns()) return std::nullopt;
-    if (tail + head.text.size() >= size || (!head.table.is_json && scan.series().is_complete()))
-      return scan.finish({});
-    if (tail < max_tail && (!head.table.is_json || scan.series().rows() == 0)) continue;
-    if (scan.series().rows() == 0) return std::nullopt;
-    return scan.finish({"metrics that its last " + format_memory_size(tail) +
-                        " lack were not searched for. With fewer runs, gpl reads up to 64 MiB"});
+  const bool is_whole = size <= source.max_parsed_bytes + head.text.size();
+  const std::uint64_t windows = is_whole || !source.needs_curves ? 1 : 128;
+  const std::uint64_t window_bytes = is_whole ? size : source.part_bytes() / windows;
+  LineScan scan(source, head, bad);
+  for (std::uint64_t i = 0; i < windows; ++i) {
+    const std::uint64_t start =
+        (size - window_bytes) * (windows > 1 ? i : 1) / std::max<std::uint64_t>(windows - 1, 1);
+    if (!scan.add_range(start, start + window_bytes)) return std::nullopt;
   }
+  if (scan.series().has_dropped_columns() || scan.series().rows() == 0) return std::nullopt;
+  return scan.finish(is_whole ? "" : partial_reading_note(source));
 }
 
 }  // namespace
 
-Result<MetricsReading> read_text_metrics(const MetricsSource& source, std::uint32_t points) {
+Result<MetricsReading> read_text_metrics(const MetricsSource& source) {
   const std::optional<TextHead> head = read_text_head(source);
   if (!head || (!head->table.is_json && !keeps_its_header(source, *head)))
-    return read_whole_text(source, points);
-  const auto scan = [&](LineScan::BadLines bad) {
-    return points > 0 ? scan_curves(source, *head, points, bad)
-                      : scan_last_values(source, *head, bad);
-  };
-  if (ScanResult strict = scan(LineScan::BadLines::fail)) return *std::move(strict);
+    return read_whole_text(source);
+  if (ScanResult strict = scan_lines(source, *head, LineScan::BadLines::fail))
+    return *std::move(strict);
   // Later records may span lines. Otherwise this gives the error with its line number.
-  Result<MetricsReading> whole = read_whole_text(source, points);
+  Result<MetricsReading> whole = read_whole_text(source);
   if (whole.ok()) return whole;
-  ScanResult partial = scan(LineScan::BadLines::skip);
-  if (!partial && points == 0) partial = scan_last_step(source, *head, whole.error().message);
+  ScanResult partial = scan_lines(source, *head, LineScan::BadLines::skip);
+  if (!partial) partial = scan_last_step(source, *head, whole.error().message);
   return partial.value_or(whole);
 }
 
