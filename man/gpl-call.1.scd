@@ -14,8 +14,9 @@ gpl-call - call a Python function and print its result
 current directory and your Python environment. _FILE.py_ is imported as a module, so its
 main-program block does not run. Options must come before the function.
 
-Each _ARG_ is parsed as JSON, or passed as a string if it is not valid JSON. Python's True,
-False and None are therefore strings, and cause a warning; write true, false and null.
+Each _ARG_ is JSON, or Python's *True*, *False* or *None*. Other text is passed as a string,
+unless it starts with {, [ or ". Such broken JSON is refused. A JSON string passes any text,
+as in *'"None"'*.
 
 The result is printed as one line of JSON, with numpy arrays and torch tensors as lists.
 Anything the function prints goes to standard error. So does the traceback of an

@@ -17,9 +17,9 @@ Results are printed one per line, in input order.
 Blank lines are skipped with a warning, and have no result. JSON objects and arrays may
 contain NaN and Infinity. A result may contain them only if its input does.
 
-A line that starts with {, [ or " and is not valid JSON is passed
-as a string, with a warning that gives its line number. So is a comment or a Markdown fence
-among JSON objects. See also TEXT FILES in *gpl*(1).
+A line is read like an argument of *gpl-call*(1). Broken JSON in any line makes the command
+exit with 2 before the first call. So does a comment or a Markdown fence among JSON objects.
+To pass every line as text, pipe the input through *jq -R .*. See also TEXT FILES in *gpl*(1).
 
 A failed call prints *null* and is reported on standard error with its line number. The
 other calls continue, even if the failure crashed the interpreter. Ctrl-C cancels the
@@ -38,8 +38,7 @@ The job, file and resource options of *gpl-run*(1) apply, except *--stdin*, *--t
 	Print results as they complete, and print no result for a failed call.
 
 *--strict*
-	Make no calls, and exit with 2, if a line starts with {, [ or " and is not valid JSON,
-	or is a comment or a Markdown fence among JSON objects.
+	Has no effect.
 
 *--json*
 	Print one object with the list *results*. It also has *error* if a call has failed.

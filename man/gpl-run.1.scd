@@ -658,8 +658,11 @@ Output lines start with the task's number and values.
 _VALUES_ is a list, separated by commas. Each value is passed as written. An element of two
 or three numbers, _START_:_STOP_[:_STEP_], is a range that includes _STOP_ if a step reaches
 it. Ranges use exact decimal arithmetic, and _STEP_ defaults to 1 for integers. A backslash
-makes the next comma, colon or backslash literal. Commas separate values inside brackets
-too, which causes a warning.
+makes the next comma, colon or backslash literal.
+
+These likely mistakes are refused: a comma inside brackets or double quotes, a space around
+a value, a range that never reaches its second value, an upper-case *$NAME*, and a leading
+*~/*. *--grid* _NAME_*:=*_VALUES_ accepts them. It still splits at every unescaped comma.
 
 ```
 --grid seed=1:3,10       1  2  3  10
@@ -668,15 +671,25 @@ too, which causes a warning.
 --grid 'v=16\\:9,a\\,b'    16:9  a,b
 ```
 
-Every row of a file needs every column. An empty cell is empty text. A JSON value that is
-not a string is passed as written.
+A file follows TABLES in *gpl*(1). An empty cell is empty text. A JSON value that is not a
+string is passed as written. A lone object with a list must be in brackets, as *[{...}]*.
+
+Every row needs a value for each column that the command uses, by its placeholder or by the
+name of its variable. Other columns cause no error, and their ambiguous cells are passed as
+written. A name or a cell that cannot be a variable is skipped with a warning. If the
+command names no column, all columns with valid names count as used.
 
 ## Substitution
 
 *{*_NAME_*}* is replaced in the command, in the arguments of a batch script, and in the
 job's variables, except secrets. It is an error in other options, such as *--out* and
-*--checkpoint*. Undeclared names are left unchanged, with a warning, and so is *${*_NAME_*}*
-without one. Each value is also in a variable: that of *batch-size* is *GPL_GRID_BATCH_SIZE*.
+*--checkpoint*. Each value is also in a variable: that of *batch-size* is
+*GPL_GRID_BATCH_SIZE*.
+
+An undeclared name in braces is refused if it resembles a parameter, or if the command leaves
+a *--grid* unused. So is a format, as in *{lr:.3f}*. To pass such text, make it a value:
+write *{text}* and add *--grid 'text:={lr:.3f}'*. Other names are left unchanged, with a
+warning, and so is *${*_NAME_*}* without one.
 
 An empty value is an empty argument. *{*_NAME_*?}* is like *{*_NAME_*}*, but an argument that
 consists only of it is left out if the value is empty. In a shell script, it must be unquoted

@@ -8,6 +8,8 @@ gpl-web - show a cluster's GPUs, jobs and logs in a browser
 
 *gpl web* [_OPTIONS_] [_JOB_]
 
+*gpl web* [_OPTIONS_] *--tensorboard* _JOB_...
+
 # DESCRIPTION
 
 *gpl web* serves a read-only web page on 127.0.0.1, prints its URL on standard output, and
@@ -54,6 +56,13 @@ needs an ssh tunnel to that port.
 *--port* _N_
 	Listen on this port, and fail if it is in use. 0 selects a free port. The default is
 	7480, or a free port if that is in use.
+
+*--tensorboard*
+	Run the *tensorboard* on your PATH instead of the page, by default on port 6006 of
+	127.0.0.1. It shows the jobs' event files, with a run for each task, which a grid
+	labels with its values. *gpl get --follow* keeps them up to date in a private directory
+	below *$TMPDIR*, which is removed at exit. TensorBoard keeps serving after the jobs have
+	ended. It has no token, so every user of this machine can connect to it.
 
 *--token-file* _FILE_
 	Use the token in _FILE_, so that it stays valid across restarts. A missing file is
@@ -145,7 +154,8 @@ The JSON API under */api* is private to the page. Scripts should use the *--json
 	A signal stopped the command.
 
 *1*
-	There is no such job, or the port or the token file is unusable.
+	There is no such job, or the port or the token file is unusable. With *--tensorboard*,
+	also if that program is missing or exits, or the jobs have left no event files.
 
 *2*
 	Usage error.

@@ -262,9 +262,21 @@ accepted. CSV needs a header row, and is read as follows:
   unnamed first column. Otherwise a grid skips it with a warning, as it does a blank line
   in a file with one column.
 - If the first column has only numbers, a row can be commented out with *#*.
-- Decimal commas become points if the delimiter is a semicolon, or if the file has a number
-  such as *0,5* and none with a point. A column with other commas, as in *1,2,3*, is text.
-  Use JSON Lines for values that only look like such numbers.
+- In a metrics file, decimal commas become points if the delimiter is a semicolon, or if
+  the file has a number such as *0,5* and none with a point. A column with other commas,
+  as in *1,2,3*, is text.
+
+In a grid's CSV file, the commas of a column are decimal commas if the file has semicolons,
+no number with a point and no quoted number with a comma. They also are if the column has a
+cell such as *0,05* or *1,5E-03*. Quoted or among tabs, they are text if the file has a number
+with a point, which takes precedence. The following are refused. To pass them as text, write
+the file as JSON Lines.
+
+- Any other column of cells such as *0,1*, which may be numbers or lists.
+- Thousands separators, as in *1,280*, or in *1.280* beside decimal commas. A cell that
+  ends in *,128*, *,256* or *,512* counts as a list.
+- Full-width digits, bytes that are not UTF-8, an upper-case *$NAME*, and a leading *~/*.
+- A first row of units, and a last row of totals.
 
 An incomplete last record is an error in a grid file, and is skipped in a metrics file. A
 table has at most 4,096 columns. JSON has at most 64 levels, and keys of 1,024 bytes.
@@ -468,7 +480,8 @@ Gaps between task numbers (*--array*)
 	1,000. A range with a step has a gap between every two tasks.
 
 Input of *--each-line*
-	Less than 256 MiB. A line may have 131,057 bytes and must not contain a NUL byte.
+	Less than 256 MiB, and at most 10,000,000 lines. A line may have 131,057 bytes and must
+	not contain a NUL byte.
 
 Parameters of a grid
 	128, with names of up to 64 bytes. The lists of *--grid* may have 32 KiB together,
@@ -478,7 +491,7 @@ Input of *--grid-file*
 	Less than 64 MiB. A row may have 64 KiB.
 
 Input of *gpl map*
-	Less than 1 GiB.
+	Less than 1 GiB, and at most 10,000,000 lines.
 
 Value captured by a Python function that is sent as source, or the changed globals of a call
 	64 MiB.

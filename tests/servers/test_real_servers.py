@@ -66,13 +66,13 @@ def example(name):
     return re.search(rf"<!-- stack: {name} -->\n```\w+\n(.*?)```", page, re.DOTALL)[1]
 
 
-def start_example(laptop, name):
-    """Runs an example whose last command forwards a port. Returns that process once the port is bound."""
+def start_example(laptop, name, ready=b"gpl: forwarding"):
+    """Runs an example whose last command serves a port. Returns that process once the port is bound."""
     *first, last = example(name).splitlines()
     shell(laptop, "\n".join(first))
     process = laptop.start(command=["bash", "-c", "exec " + last], stderr=subprocess.STDOUT)
     laptop.host.started.append(process)
-    read_until(process.stdout, b"gpl: forwarding")
+    read_until(process.stdout, ready)
     return process
 
 
@@ -178,14 +178,13 @@ def test_jupyter_with_no_stage_saves_into_a_shared_directory(laptop):
 
 # TensorBoard
 
-def test_tensorboard_in_a_training_job_shows_its_losses(laptop):
-    def losses(port):
-        done = laptop.command("curl", "-sf", f"localhost:{port}/data/plugin/scalars/scalars?run=.&tag=loss")
+def test_tensorboard_shows_the_losses_of_a_running_job(laptop):
+    def losses():
+        done = laptop.command("curl", "-sf", f"localhost:6006/data/plugin/scalars/scalars?run={job}.0/runs&tag=loss")
         return [value for _, _, value in json.loads(done.stdout or "[]")]
-    process = start_example(laptop, "tensorboard")
-    assert "<tb-webapp" in shell(laptop, "curl -sSf --compressed localhost:7000")
-    eventually(lambda: losses(7000) == [4, 2, 1], 60)
-    forward(laptop, "train", 6006)
-    assert losses(6006) == [4, 2, 1]
-    said(laptop, "cancel", "train")
+    process = start_example(laptop, "tensorboard", b"http://127.0.0.1:6006/")
+    job = json.loads(said(laptop, "status", "--json", "train"))["jobs"][0]["job"]
+    assert "<tb-webapp" in shell(laptop, "curl -sSf --compressed localhost:6006")
+    eventually(lambda: losses() == [4, 2, 1], 60)
+    process.terminate()
     assert process.wait(timeout=30) == 0
