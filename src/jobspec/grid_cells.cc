@@ -151,7 +151,7 @@ std::string settle_csv_cells(GridCells& cells, bool implies_decimal_commas) {
     const std::size_t column = i % commas.size();
     std::string& cell = axis.values[i];
     const std::string doubt =
-        cells.is_used[column] != 0 ? doubt_of_cell(cell, commas[column], has_decimal_commas) : "";
+        cells.is_used[column] ? doubt_of_cell(cell, commas[column], has_decimal_commas) : "";
     if (!doubt.empty())
       return "line " + std::to_string(cells.lines[i / commas.size()]) + ": " + in_quotes(cell) +
              " in column " + in_quotes(axis.names[column]) + " " + doubt +

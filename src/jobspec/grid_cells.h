@@ -11,7 +11,7 @@ namespace gpl::jobspec {
 /// The cells of a --grid-file, as written.
 struct GridCells {
   GridAxis axis;
-  std::vector<char> is_used;       ///< for each column
+  std::vector<bool> is_used;       ///< for each column
   std::vector<std::size_t> lines;  ///< for each row
 };
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <span>
 #include <utility>
 
@@ -25,23 +26,8 @@ class GridRows {
     if (problem.empty()) problem = add_row(table, record);
   }
 
-  /// Removes the columns with a cell that cannot be passed.
-  void finish() {
-    const auto erase = [this](auto& items) {
-      std::size_t size = 0;
-      for (std::size_t i = 0; i < items.size(); ++i)
-        if (is_unusable_[i % kept_.size()] == 0) std::swap(items[size++], items[i]);
-      items.resize(size);
-    };
-    for (std::size_t i = 0; i < kept_.size(); ++i)
-      if (is_unusable_[i] != 0) left_out.push_back(in_quotes(cells.axis.names[i]));
-    erase(cells.axis.names);
-    erase(cells.axis.values);
-    erase(cells.is_used);
-  }
-
   GridCells cells;
-  std::vector<std::string> left_out;
+  std::set<std::string> left_out;  ///< the quoted names of columns, or of some of their cells
   std::string problem;
 
  private:
@@ -60,14 +46,13 @@ class GridRows {
       const bool is_needed = needs_all ? is_valid(name) || !has_valid : is_used(name);
       if (!is_needed && (!is_valid(name) || names_of_variable[grid_variable(name)] > 1 ||
                          table.columns.size() > Grid::max_parameters)) {
-        left_out.push_back(in_quotes(name));
+        left_out.insert(in_quotes(name));
         continue;
       }
       kept_.push_back(i);
       cells.axis.names.push_back(name);
-      cells.is_used.push_back(is_needed ? 1 : 0);
+      cells.is_used.push_back(is_needed);
     }
-    is_unusable_.resize(kept_.size());
     if (kept_.size() > Grid::max_parameters)
       problem = "the table has more than " + counted(Grid::max_parameters, "column");
     else
@@ -90,15 +75,16 @@ class GridRows {
       const auto field =
           std::ranges::lower_bound(record.fields, kept_[i], {}, &views::TableField::column);
       const bool is_missing = field == record.fields.end() || field->column != kept_[i];
-      if (is_missing && (cells.is_used[i] != 0 || is_remark))
+      if (is_missing && (cells.is_used[i] || is_remark))
         return fault("no value for " + in_quotes(cells.axis.names[i]));
       std::string text = is_missing ? "" : std::move(field->text);
-      if (cells.is_used[i] == 0 && (is_long || text.contains('\0')))
-        is_unusable_[i] = 1;
-      else if (text.contains('\0'))
-        return fault("a NUL character, which cannot be passed to a command");
-      else
-        bytes += text.size();
+      if (!cells.is_used[i] &&
+          ((is_long && text.size() > max_row_bytes / kept_.size()) || text.contains('\0'))) {
+        left_out.insert(in_quotes(cells.axis.names[i]));
+        text.clear();
+      }
+      if (text.contains('\0')) return fault("a NUL character, which cannot be passed to a command");
+      bytes += text.size();
       cells.axis.values.push_back(std::move(text));
     }
     cells.lines.push_back(record.line);
@@ -107,7 +93,6 @@ class GridRows {
 
   std::string_view command_;
   std::vector<std::size_t> kept_;  ///< the table's column for each of the axis
-  std::vector<char> is_unusable_;
 };
 
 /// Only the command shows that the wrong row was taken for the header.
@@ -131,7 +116,7 @@ std::string problem_of_header(const views::Table& table, const GridAxis& axis,
 /// `{"lr": [0.1, 0.01]}` describes a product in other tools.
 std::string problem_of_lone_object(const GridCells& cells) {
   for (std::size_t i = 0; cells.lines.size() == 1 && i < cells.is_used.size(); ++i)
-    if (cells.is_used[i] != 0 && cells.axis.values[i].starts_with('['))
+    if (cells.is_used[i] && cells.axis.values[i].starts_with('['))
       return in_quotes(cells.axis.names[i]) +
              " is a list in the only object. For a task for each element, write --grid NAME=A,B. "
              "For one task with the whole list, put the object in brackets: [{...}]";
@@ -159,7 +144,6 @@ Result<GridAxis> read_grid_file(const std::string& path, std::string_view comman
   std::string problem = problem_of_header(table, rows.cells.axis, command);
   if (problem.empty()) problem = rows.problem;
   if (!problem.empty()) return Error{Code::invalid, prefix + problem};
-  rows.finish();
   if (!table.is_json)
     problem = settle_csv_cells(rows.cells, table.implies_decimal_commas);
   else if (!is_array)
@@ -167,8 +151,8 @@ Result<GridAxis> read_grid_file(const std::string& path, std::string_view comman
   if (!problem.empty()) return Error{Code::invalid, prefix + problem};
   for (const std::string& note : table.notes) warnings.push_back(prefix + note);
   if (!rows.left_out.empty())
-    warnings.push_back(
-        prefix + "skipped unused columns that cannot be variables: " + short_list(rows.left_out));
+    warnings.push_back(prefix + "skipped what cannot be a variable in the unused columns " +
+                       short_list({rows.left_out.begin(), rows.left_out.end()}));
   return std::move(rows.cells.axis);
 }
 
