@@ -266,11 +266,11 @@ accepted. CSV needs a header row, and is read as follows:
   the file has a number such as *0,5* and none with a point. A column with other commas,
   as in *1,2,3*, is text.
 
-In a grid's CSV file, the commas of a column are decimal commas if the file has semicolons,
-no number with a point and no quoted number with a comma. They also are if the column has a
-cell such as *0,05* or *1,5E-03*. Quoted or among tabs, they are text if the file has a number
-with a point, which takes precedence. The following are refused. To pass them as text, write
-the file as JSON Lines.
+In a grid's CSV file, *0,1* becomes *0.1* if the file has semicolons, no number with a point
+and no quoted number with a comma. *"0,1"* is text if the file has a number with a point.
+Otherwise, a cell such as *0,05* or *1,5E-03* shows that its column has decimal commas.
+
+The following are refused. To pass them as text, write the file as JSON Lines.
 
 - Any other column of cells such as *0,1*, which may be numbers or lists.
 - Thousands separators, as in *1,280*, or in *1.280* beside decimal commas. A cell that
