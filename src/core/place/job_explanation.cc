@@ -43,8 +43,8 @@ std::string ended_headline(const ClusterState& state, const JobRecord& job, Inst
   const std::vector<EndedTasks> ended = state.ended(job.id);
   std::string text = "ended " + format_short(now - *job.ended_at) + " ago: ";
   if (ended.size() != 1)
-    return text + std::to_string(job.failed_count) + " of " + counted(job.ended_count, "task") +
-           " failed";
+    return text + std::to_string(job.failed_count - *job.pruned_count) + " of " +
+           counted(job.ended_count, "task") + " failed";
   if (job.ended_count > 1 && !job.gang)
     text += "all " + std::to_string(job.ended_count) + " tasks: ";
   const Outcome& outcome = ended.front().outcome;

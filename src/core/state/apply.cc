@@ -364,6 +364,11 @@ static Status cancel_job(State& state, const command::Cancel& cancel, Effect& ef
     change.write_job(cancel.job).cancelled = true;
     effect.changed = true;
   }
+  if (*cancel.prunes && !state.jobs.find(cancel.job)->cancelled &&
+      common_tasks(*state.jobs.find(cancel.job)->pruned, range) != std::vector{range}) {
+    put_tasks(*change.write_job(cancel.job).pruned, range);
+    effect.changed = true;
+  }
   if (GangChange(change).cancel_tasks(cancel.job, range)) effect.changed = true;
   for (const AttemptId id : placed) {
     const PlacedTasks& tasks = *state.placed.find(id);

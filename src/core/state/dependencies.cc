@@ -16,6 +16,7 @@ namespace {
 struct Counterparts {
   TaskId last;
   std::optional<bool> succeeded;  ///< nothing: undecided
+  bool are_pruned = false;
 };
 
 /// Covers the tasks from `first` to at most `last`.
@@ -27,13 +28,14 @@ Counterparts counterparts_from(const State& state, const JobRecord& other, TaskI
                                          : std::vector<TaskRange>();
   if (own.empty() || own.front().first > first)
     return {own.empty() ? last : TaskId{own.front().first.value - 1},
-            other.has_ended() ? std::optional(other.failed_count == 0) : std::nullopt};
+            other.has_ended() ? std::optional(!other.has_failed()) : std::nullopt};
   last = own.front().last;
   const EndedTasks* ended = run_from(state.ended, other.id, first);
   if (ended == nullptr) return {last, std::nullopt};
   if (ended->tasks.first > first)
     return {std::min(last, TaskId{ended->tasks.first.value - 1}), std::nullopt};
-  return {std::min(last, ended->tasks.last), ended->outcome == Outcome{Exited{0}}};
+  return {std::min(last, ended->tasks.last), ended->outcome == Outcome{Exited{0}},
+          is_pruned(ended->outcome)};
 }
 
 }  // namespace
@@ -56,13 +58,12 @@ bool is_satisfied(const State& state, const Dependency& dependency, const JobRec
   switch (dependency.after) {
     case After::ok:
     case After::each:
-      return job.failed_count == 0;
+      return !job.has_failed();
     case After::start:
     case After::any:
       return true;
     case After::fail:
-      return job.failed_count > 0 &&
-             (dependent.rules->follows_unstarted || was_attempted(state, job));
+      return job.has_failed() && (dependent.rules->follows_unstarted || was_attempted(state, job));
   }
   return false;
 }
@@ -125,6 +126,7 @@ std::vector<UnblockedTasks> find_unblocked(const State& state, const JobRecord& 
       alike.tasks.last = counterparts.last;
       is_decided = is_decided && counterparts.succeeded.has_value();
       if (counterparts.succeeded == false) alike.unmet = &dependency;
+      alike.is_pruned = counterparts.are_pruned;
     }
     if (is_decided || alike.unmet != nullptr) found.push_back(alike);
     next = TaskId{alike.tasks.last.value + 1};

@@ -31,6 +31,7 @@ Status add_singleton_dependencies(const State& state, JobRecord& job);
 struct UnblockedTasks {
   TaskRange tasks;
   const Dependency* unmet = nullptr;  ///< null: they may start. Points into the job's description
+  bool is_pruned = false;             ///< `unmet` is so because their counterparts were pruned
 };
 
 /// Returns the decided ranges among the job's blocked tasks in `among`, in ascending order.

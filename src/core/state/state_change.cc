@@ -195,7 +195,16 @@ void StateChange::add_ended(JobId job, TaskRange tasks, const Outcome& outcome) 
   JobRecord& record = write_job(job);
   record.ended_count += tasks.count();
   if (!is_success(outcome)) record.failed_count += tasks.count();
-  add_run(state_.ended, EndedTasks{job, tasks, outcome, end_time_of(job)});
+  std::vector<TaskRange> others = {tasks};
+  if (const auto* cancelled = std::get_if<Cancelled>(&outcome))
+    for (const TaskRange& range : common_tasks(*record.pruned, tasks)) {
+      take_tasks(others, range);
+      *record.pruned_count += range.count();
+      add_run(state_.ended,
+              EndedTasks{job, range, Cancelled{cancelled->signal, {}, true}, end_time_of(job)});
+    }
+  for (const TaskRange& range : others)
+    add_run(state_.ended, EndedTasks{job, range, outcome, end_time_of(job)});
   for_each_of(state_.index.task_dependents, job,
               [&](JobId dependent) { to_unblock_.emplace_back(dependent, tasks); });
   unsettled_.push_back(job);
@@ -677,15 +686,21 @@ void StateChange::wake_dependent(JobId id) {
       continue;
     return end_waiting(
         id, tasks_of(job.description->shape),
-        FailedToStart{
-            0, 125, outcome_text::dependency_unmet(state_.rules, dependency, on.failed_count > 0)});
+        FailedToStart{0, 125,
+                      outcome_text::dependency_unmet(state_.rules, dependency, on.has_failed())});
   }
   if (has_task_dependencies(job)) unblock(id, tasks_of(job.description->shape));
   review(id);
 }
 
 void StateChange::unblock(JobId id, TaskRange among) {
-  for (const auto& [tasks, unmet] : find_unblocked(state_, *state_.jobs.find(id), among)) {
+  for (const auto& [tasks, unmet, is_pruned] :
+       find_unblocked(state_, *state_.jobs.find(id), among)) {
+    if (is_pruned) {
+      put_tasks(*write_job(id).pruned, tasks);
+      end_waiting(id, tasks, Cancelled{});
+      continue;
+    }
     if (unmet != nullptr) {
       end_waiting(
           id, tasks,

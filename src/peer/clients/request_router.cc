@@ -3,6 +3,7 @@
 #include <utility>
 #include <variant>
 
+#include "gpl/core/grid.h"
 #include "gpl/core/one_of.h"
 #include "gpl/posix/clock.h"
 #include "peer/clients/answers.h"
@@ -246,7 +247,11 @@ void RequestRouter::dispatch(ClientSession& session, const OpenQuestion& questio
                                                          *known->find_placed(id), asked.tasks)
                                              .empty();
                                });
-            change(asked.job, command::Cancel{asked.job, asked.tasks, now(), by(asked.job), kills});
+            const Actor actor = by(asked.job);
+            const JobRecord* job = change_context_.replicated.known_job(asked.job);
+            const bool prunes = asked.tasks && actor.name.empty() && job != nullptr &&
+                                grid_of(*job->description) != nullptr;
+            change(asked.job, command::Cancel{asked.job, asked.tasks, now(), actor, kills, prunes});
           },
           [&](const wire::RequeueJob& asked) {
             change(asked.job,

@@ -153,9 +153,16 @@ void InputFetch::listed(Result<std::shared_ptr<const MergedResults>> listing) {
   for (const JobId id : layer.redone_by)
     if (const JobRecord* rerun = deps_.replicated.known_job(id))
       entry.reruns.push_back(rerun->description);
-  if (!entry.reruns.empty())
-    for (const EndedTasks& ended : deps_.replicated.known_state()->ended(layer.job, layer.tasks))
-      if (ended.outcome != Outcome{Exited{0}}) entry.failed.push_back(ended.tasks);
+  const bool insists_on_task =
+      layer.tasks && layer.tasks->count() == 1 &&
+      std::ranges::contains(job_->after, Dependency{layer.job, After::any});
+  if (!entry.reruns.empty() || *producer->pruned_count > 0)
+    for (const EndedTasks& ended : deps_.replicated.known_state()->ended(layer.job, layer.tasks)) {
+      if (is_pruned(ended.outcome) && !insists_on_task)
+        entry.pruned.push_back(ended.tasks);
+      else if (ended.outcome != Outcome{Exited{0}} && !entry.reruns.empty())
+        entry.failed.push_back(ended.tasks);
+    }
   list_next();
 }
 

@@ -26,6 +26,7 @@ TaskFate fate_of(const ListedLayer& listed, TaskId id) {
   if (listed.layer.tasks && !selects_id(*listed.layer.tasks, id)) return TaskFate::left_out;
   const TaskId task = first_node_of(*listed.job.description, id);
   TaskFate fate = has_task(listed.failed, task) ? TaskFate::unrepaired : TaskFate::counts;
+  if (has_task(listed.pruned, task)) fate = TaskFate::left_out;
   for (const auto& rerun : listed.reruns) {
     if (tasks_among(rerun->shape, {task, task}).empty()) continue;
     if (!is_resumed(*rerun)) return TaskFate::left_out;

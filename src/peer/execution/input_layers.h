@@ -18,6 +18,7 @@ struct ListedLayer {
   std::shared_ptr<const MergedResults> listing;
   std::vector<std::shared_ptr<const JobDescription>> reruns = {};  ///< of `layer.redone_by`
   std::vector<TaskRange> failed = {};                              ///< only if there are reruns
+  std::vector<TaskRange> pruned = {};                              ///< their files are left out
 };
 
 struct LayeredInput {

@@ -30,6 +30,8 @@ class RerunAnswer : public AnsweringWith<RerunContext> {
         copy_fields(use, found.begin()->second, job);
       original_trees_ = trees_of(job);
       original_tree_ = job.tree;
+      if (const JobId sweep = *found.begin()->second.sweep; is_own_)
+        job.sweep = sweep == JobId{} ? rerun_.job : sweep;
       if (*rerun_.description) job = **rerun_.description;
       job.requirement.shell = rerun_.shell;
       choose_caller(found.begin()->second);

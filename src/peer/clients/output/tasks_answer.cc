@@ -65,13 +65,17 @@ class TasksAnswer : public AnsweringWith<ResultsContext> {
         rows_[task].attempt.task = task;
     request_.succeeded.clear();
     for (const EndedTasks& ended : state.ended(job.id, request_.tasks)) {
-      for_rows(ended.tasks, [&](wire::TaskRow& row) { row.outcome = ended.outcome; });
+      for_rows(ended.tasks, [&](wire::TaskRow& row) {
+        row.outcome = ended.outcome;
+        row.is_pruned = is_pruned(ended.outcome);
+      });
       if (ended.outcome == Outcome{Exited{0}}) request_.succeeded.push_back(ended.tasks);
     }
     for (const StoredTasks& stored : state.stored(job.id, request_.tasks)) {
       stored_before_.push_back(stored.tasks);
       for_rows(stored.tasks, [&](wire::TaskRow& row) {
         row.attempt = {stored.placing.epoch, stored.placing.attempt, row.attempt.task};
+        row.machine = context().search.names.of(stored.worker, job);
       });
     }
     for (const AttemptId id : state.placed_of(job.id)) {
@@ -79,6 +83,7 @@ class TasksAnswer : public AnsweringWith<ResultsContext> {
       for (const TaskRange& range : placed.tasks)
         for_rows(range, [&](wire::TaskRow& row) {
           row.attempt = placed.attempt_at(row.attempt.task);
+          row.machine = context().search.names.of(placed.peer, job);
           row.is_running = placed.begun && placed.begun->task == row.attempt.task;
           if (row.is_running)
             row.run_time = std::max(posix::wall_clock() - placed.begun->at, Duration{});

@@ -24,9 +24,9 @@ bool matches_state(wire::JobFilter::State wanted, const ClusterState& state, con
     case Wanted::waiting:
       return !job.has_ended() && (job.under_way_count == 0 || is_queued_call(state, job));
     case Wanted::succeeded:
-      return job.has_ended() && job.failed_count == 0;
+      return job.has_ended() && !job.has_failed();
     case Wanted::failed:
-      return job.failed_count > 0 && classify_end(state, job) != wire::EndKind::cancelled;
+      return job.has_failed() && classify_end(state, job) != wire::EndKind::cancelled;
     case Wanted::cancelled:
       return job.has_ended() && classify_end(state, job) == wire::EndKind::cancelled;
   }
@@ -36,7 +36,7 @@ bool matches_state(wire::JobFilter::State wanted, const ClusterState& state, con
 }  // namespace
 
 wire::EndKind classify_end(const ClusterState& state, const JobRecord& job) {
-  if (job.failed_count == 0) return wire::EndKind::succeeded;
+  if (!job.has_failed()) return wire::EndKind::succeeded;
   for (const EndedTasks& tasks : state.ended(job.id)) {
     const Outcome& outcome = tasks.outcome;
     if (std::holds_alternative<TimedOut>(outcome)) return wire::EndKind::timed_out;

@@ -408,6 +408,8 @@ wire::JobSummary summarise(const ClusterState& state, JobId id, const ListingCon
   summary.waiting = job->waiting_count + job->under_way_count - summary.running;
   summary.succeeded = job->ended_count - job->failed_count;
   summary.failed = job->failed_count;
+  summary.pruned = job->pruned_count;
+  summary.sweep = job->description->sweep;
   summary.kept_files = notes.kept_files;
   summary.kept_bytes = notes.kept_bytes;
   summary.kept_until = notes.kept_until;

@@ -1,5 +1,6 @@
 #include "peer/execution/output/job_end.h"
 
+#include <algorithm>
 #include <variant>
 
 #include "gpl/core/job.h"
@@ -25,8 +26,12 @@ wire::JobEnded end_of(const ClusterState& state, JobId job, std::optional<TaskRa
         "choose machines with --on or --label";
   const bool has_a_cause = record != nullptr && record->failed_too_often &&
                            (!tasks || tasks == tasks_of(record->description->shape));
-  for (const EndedTasks& ended : state.ended(job, tasks)) {
-    if (has_a_cause && std::holds_alternative<Cancelled>(ended.outcome)) continue;
+  const std::vector<EndedTasks> all = state.ended(job, tasks);
+  const bool are_all_pruned = std::ranges::all_of(all, is_pruned, &EndedTasks::outcome);
+  for (const EndedTasks& ended : all) {
+    if (is_pruned(ended.outcome) ? !are_all_pruned
+                                 : has_a_cause && std::holds_alternative<Cancelled>(ended.outcome))
+      continue;
     end.outcome = ended.outcome;
     if (ended.outcome == Outcome{Exited{0}}) continue;
     end.failed_task = ended.tasks.first;
