@@ -7,7 +7,10 @@
 
 #include "gpl/artifact/path_patterns.h"
 #include "gpl/attempt/task_lines.h"
+#include "gpl/cli/session.h"
 #include "gpl/client/delivered_files.h"
+#include "gpl/client/job_grid.h"
+#include "gpl/client/point_directories.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 
@@ -29,15 +32,16 @@ struct TaskOutput {
   bool is_glob = false;
 };
 
-/// The patterns that name files of this task alone.
+/// The patterns that name files of this task alone. `directory` is that of a grid's task.
 std::vector<TaskOutput> outputs_of_task(const JobDescription& job, TaskId task,
-                                        const std::vector<std::string>& lines) {
+                                        const std::vector<std::string>& lines,
+                                        const std::string& directory = ".") {
   std::vector<TaskOutput> outputs;
   for (const std::string& pattern : job.spec.outputs) {
     const bool is_glob = pattern.find_first_of(glob_characters) != pattern.npos;
     std::string path;
-    if (const Grid* grid = grid_of(job)) {
-      path = task_directory(*grid, task) + "/" + enclosed_path(pattern);
+    if (grid_of(job) != nullptr) {
+      path = directory + "/" + enclosed_path(pattern);
     } else if (output_pattern(pattern, *job.line_use) != pattern) {
       const GridValues values = attempt::line_values(*job.line_use, lines[task.value]);
       path = with_values(relative_path(pattern), is_glob ? escaped_for_glob(values) : values);
@@ -60,9 +64,18 @@ class ExistingOutputs {
         if (claims_.try_emplace(path, task).first->second != task) ambiguous_.insert(path);
   }
 
+  bool has_point(const client::PointRecord& points, TaskId task) {
+    return std::ranges::any_of(points.find(task, true), [&](const auto& found) {
+      const auto& [directory, row] = found;
+      // An interrupted or narrowed download leaves part of a directory or of a pattern's files.
+      files_ = 0;
+      (void)is_finished(directory);
+      return has_all(outputs_of_task(request_.job, task, {}, directory), files_ >= row.files);
+    });
+  }
+
   /// A task that runs again starts without the files that it left.
-  bool has_all(const std::vector<TaskOutput>& outputs) {
-    bool is_complete = true;
+  bool has_all(const std::vector<TaskOutput>& outputs, bool is_complete = true) {
     std::vector<std::string> found;
     for (const auto& [pattern, is_glob] : outputs) {
       files_ = 0;
@@ -119,9 +132,10 @@ class ExistingOutputs {
       return false;
     }
     std::error_code error;
+    bool are_finished = true;
     for (std::filesystem::directory_iterator at(path, error), end; at != end; at.increment(error))
-      if (!is_finished(at->path())) return false;
-    return !error;
+      are_finished = is_finished(at->path()) && are_finished;
+    return are_finished && !error;
   }
 
   JobRequest& request_;
@@ -132,6 +146,30 @@ class ExistingOutputs {
   client::DeliveredFiles delivered_;
   std::uint64_t files_ = 0;
 };
+
+/// The first job of the caller's newest sweep with the request's name, or JobId{}.
+JobId find_named_sweep(const JobRequest& request) {
+  if (request.job.spec.name.empty()) return {};
+  // If anything remains to be run, the submission reports an unreachable cluster.
+  const client::Voice quiet(true);
+  const auto session = cli::open_session(request.options, quiet);
+  if (!session.ok()) return {};
+  JobId sweep;
+  for (const wire::JobSummary& job :
+       client::list_jobs(*session.value(), {{wire::JobQuery::Which::all, {}, {}, false}}, false)
+           .value_or({}))
+    if (job.name == request.job.spec.name) sweep = sweep_of(job);
+  return sweep;
+}
+
+/// Returns the request's job with the rows of a large --grid-file.
+JobDescription with_grid_rows(const JobRequest& request) {
+  JobDescription job = request.job;
+  if (const auto rows = request.attachments.find(attempt::grid_path);
+      rows != request.attachments.end())
+    (void)client::decode_grid_rows(rows->second, **std::get<Array>(job.shape).grid);
+  return job;
+}
 
 Status keep_tasks(JobRequest& request, std::vector<std::string>& lines,
                   std::vector<TaskRange> kept) {
@@ -213,7 +251,11 @@ std::string output_pattern(const std::string& pattern, LineUse use) {
 
 Status settle_task_outputs(JobRequest& request, std::vector<std::string>& lines,
                            bool skips_existing) {
-  const JobDescription& job = request.job;
+  const JobDescription job = with_grid_rows(request);
+  if (skips_existing && job.spec.staging == StagingMode::none)
+    return Error{Code::invalid,
+                 "with --no-stage, gpl cannot tell a failed task's partial file from a result. "
+                 "Omit --no-stage, or repeat the failed tasks with 'gpl rerun --failed'"};
   if (outputs_of_task(job, tasks_of(job.shape).first, lines).empty())
     return skips_existing ? Error{Code::invalid,
                                   "--skip-existing needs an --out that differs for each task, such "
@@ -221,6 +263,10 @@ Status settle_task_outputs(JobRequest& request, std::vector<std::string>& lines,
                           : success();
   std::map<std::string, TaskId> writers;
   ExistingOutputs existing(request);
+  std::optional<client::PointRecord> points;
+  if (skips_existing) request.job.sweep = find_named_sweep(request);
+  if (skips_existing && grid_of(job) != nullptr)
+    request.job.sweep = points.emplace(".", job, *request.job.sweep).sweep();
   for (TaskId task; skips_existing && task.value < lines.size(); ++task.value)
     existing.claim(task, outputs_of_task(job, task, lines));
   std::vector<TaskRange> kept;
@@ -235,7 +281,7 @@ Status settle_task_outputs(JobRequest& request, std::vector<std::string>& lines,
           return Error{Code::invalid, in_quotes(lines[first.value]) + " and " +
                                           in_quotes(lines[task.value]) + " would both become " +
                                           in_quotes(output.path) + ". Use {name} or {} in --out"};
-      if (skips_existing && existing.has_all(outputs))
+      if (points ? existing.has_point(*points, task) : skips_existing && existing.has_all(outputs))
         ++request.skipped_tasks;
       else if (!kept.empty() && kept.back().last.value + 1 == task.value)
         kept.back().last = task;

@@ -248,6 +248,7 @@ Json job_json(const wire::JobSummary& job) {
       {"succeeded", job.succeeded},
       {"failed", job.failed},
       {"cancelled", job.cancelled},
+      {"sweep", sweep_of(job)},
       {"client_gone", job.client_gone},
       {"kept_files", job.kept_files},
       {"kept_bytes", job.kept_bytes},

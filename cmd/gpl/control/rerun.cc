@@ -278,6 +278,7 @@ const Command rerun_command = {.name = "rerun",
                                .help = rerun_help_head,
                                .takes = Takes::job,
                                .needs = Needs::jobs,
-                               .place = OptionPlace::before_dashes};
+                               .place = OptionPlace::before_dashes,
+                               .takes_sweeps = true};
 
 }  // namespace gpl::cmd

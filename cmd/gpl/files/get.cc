@@ -27,6 +27,7 @@
 #include "gpl/client/job_mirror.h"
 #include "gpl/client/job_source.h"
 #include "gpl/client/job_words.h"
+#include "gpl/client/point_directories.h"
 #include "gpl/client/progress_line.h"
 #include "gpl/client/run_report.h"
 #include "gpl/client/text_table.h"
@@ -78,7 +79,8 @@ Usage: gpl get [OPTIONS] JOB... [PATTERN...]
 JOB is a job number, a list such as 1-3,8, a job name, 'last' (your newest job)
 or 'all' (all your jobs, including ended ones). JOB.N selects task N of an
 array. L3 is job 3 of the private queue. With several jobs, each job's files go
-into a subdirectory named after its number.
+into a subdirectory named after its number. A sweep's name selects the newest run
+of each point, without such subdirectories.
 
 PATTERN is a glob (default: all files). 'gpl get 7 12' downloads two jobs; for
 the file named 12 of job 7, write 'gpl get 7 ./12'. Files that are already here
@@ -251,6 +253,7 @@ class Getting {
                     ? ", apart from the environment that was built"
                     : ". Either none were created, --out already downloaded them, or 'gpl "
                       "forget' deleted them"));
+      report_failure({Code::not_found, client::last_complaint()});
       return 1;
     }
     if (options_.has("json"))
@@ -312,6 +315,7 @@ class Getting {
 struct ListedJob {
   const client::ChosenJob& chosen;
   Result<client::JobFiles> files;
+  client::PointDirectories directories;
   std::optional<JobSpec> spec =
       {};                   ///< unless it has only undeclared files in existing directories
   std::size_t skipped = 0;  ///< files that --out has delivered
@@ -374,8 +378,10 @@ std::vector<ListedJob> list_files(client::Session& session, std::span<const clie
   std::vector<ListedJob> all;
   all.reserve(jobs.size());
   for (const client::ChosenJob& chosen : jobs) {
-    ListedJob& listed = all.emplace_back(
-        ListedJob{chosen, client::JobFiles::ask(session, changes_of(chosen), chosen.tasks)});
+    ListedJob& listed =
+        all.emplace_back(ListedJob{chosen,
+                                   client::JobFiles::ask(session, changes_of(chosen), chosen.tasks),
+                                   {session, chosen.job.id}});
     if (!listed.files.ok()) continue;
     client::JobFiles& files = listed.files.value();
     if (getting.is_per_task()) files.separate_tasks();
@@ -385,7 +391,8 @@ std::vector<ListedJob> list_files(client::Session& session, std::span<const clie
     listed.spec = find_job_spec(session, chosen.job.id);
     if (getting.has_patterns() || getting.follows() || !files.has_delivered()) continue;
     const std::size_t before = files.entries().size();
-    files.exclude_delivered(listed.spec ? listed.spec->folder : ".");
+    const std::string submitted = listed.spec ? listed.spec->folder : ".";
+    if (listed.directories.place(files, submitted).ok()) files.exclude_delivered(submitted);
     listed.skipped = before - files.entries().size();
   }
   return all;
@@ -411,9 +418,14 @@ void prefetch_small_jobs(client::Session& session, const std::vector<ListedJob>&
 }
 
 void get_job(ListedJob& listed, bool several, Getting& getting) {
-  auto& [chosen, files, spec, skipped] = listed;
+  auto& [chosen, files, directories, spec, skipped] = listed;
   const wire::JobSummary& job = chosen.job;
   if (!files.ok()) return getting.fail(files.error());
+  if (const Status placed =
+          directories.place(files.value(), getting.target_of(getting.name_of(chosen), several),
+                            [&](const std::string& path) { return getting.selects(path); });
+      !placed.ok())
+    return getting.fail(placed.error());
   if (skipped > 0 && getting.has_target() && !getting.quiet())
     complain("skipping " + counted(skipped, "file") + " that --out has downloaded to " +
              printable(spec ? spec->folder : ".") + ". Add the pattern '**' to download all files");
@@ -513,12 +525,14 @@ void get_source(client::Session& session, const wire::JobSummary& job, bool seve
 }
 
 /// Mirrors the jobs until they end, and marks them as ended. Returns an interrupting signal, or 0.
-Result<int> follow_files(Call& call, JobGroup& group, bool several, Getting& getting) {
+Result<int> follow_files(Call& call, JobGroup& group, bool several, Getting& getting,
+                         const std::function<bool()>& is_outdated) {
   std::vector<client::ChosenJob>& jobs = group.jobs;
+  if (std::ranges::all_of(jobs, wire::has_ended, &client::ChosenJob::job)) return 0;
   std::vector<client::MirroredJob> mirrored;
   for (client::ChosenJob& chosen : jobs) {
     wire::JobSummary& job = chosen.job;
-    if (job.ended_at) continue;
+    if (job.ended_at && several) continue;
     const JobSpec spec = find_job_spec(*group.session, job.id).value_or(JobSpec());
     if (spec.staging == StagingMode::none)
       return Error{
@@ -548,10 +562,31 @@ Result<int> follow_files(Call& call, JobGroup& group, bool several, Getting& get
                         getting.is_per_task(), select, download});
     job.ended_at = posix::wall_clock();
   }
-  if (mirrored.empty()) return 0;
   call.voice.say("following the files of job " + client::selector_of(jobs) +
                  ". Ctrl-C stops only the download");
-  return client::mirror_jobs(*group.session, mirrored, call.voice);
+  return client::mirror_jobs(*group.session, mirrored, call.voice, is_outdated);
+}
+
+/// The same, including the jobs that join the sweep in the meantime.
+Result<int> follow_sweep(Call& call, JobGroup& group, Getting& getting) {
+  for (JobId seen = group.jobs.back().job.id;;) {
+    std::vector<JobId> joined;
+    const auto has_grown = [&] {
+      const wire::JobQuery later{wire::JobQuery::Which::range, JobId{seen.value + 1},
+                                 JobId{std::numeric_limits<std::int64_t>::max()}, true};
+      const auto jobs = client::list_jobs(*group.session, {later}, false).value_or({});
+      if (!jobs.empty()) seen = jobs.back().id;
+      joined.append_range(client::jobs_of_sweep(jobs, group.jobs.back().job));
+      return !joined.empty();
+    };
+    Result<int> signal = follow_files(call, group, false, getting, has_grown);
+    if (!signal.ok() || signal.value() != 0 || !has_grown()) return signal;
+    for (const client::ChosenJob& chosen : group.jobs)
+      if (!std::ranges::contains(joined, chosen.job.id)) joined.push_back(chosen.job.id);
+    auto runs = client::newest_runs(*group.session, joined);
+    if (!runs.ok()) return runs.error();
+    group.jobs = std::move(runs).value();
+  }
 }
 
 std::string get_fault(const ParsedOptions& options) {
@@ -570,9 +605,12 @@ int get(Call& call) {
   const auto patterns = std::find_if(words.begin() + 1, words.end(), [](const std::string& word) {
     return !parse_job_selector(word).ok();
   });
-  auto groups = choose_job_groups(call.options, call.voice, {words.begin(), patterns});
+  auto groups = choose_job_groups(call.options, call.voice, {words.begin(), patterns},
+                                  {.whole_sweep = !call.options.has("source")});
   if (!groups.ok()) return complain_for("get", groups.error(), 1);
-  const bool several = groups.value().size() > 1 || groups.value().front().jobs.size() > 1;
+  const std::vector<client::ChosenJob>& first = groups.value().front().jobs;
+  const bool is_sweep = patterns == words.begin() + 1 && first.front().job.name == words.front();
+  const bool several = !is_sweep && (groups.value().size() > 1 || first.size() > 1);
   Getting getting(call.options, client::normalize_typed_patterns({patterns, words.end()}));
   for (JobGroup& group : groups.value()) {
     client::set_names_private_queue(!group.prefix.empty());
@@ -582,7 +620,10 @@ int get(Call& call) {
         get_source(*group.session, chosen.job, several, getting);
       continue;
     }
-    const Result<int> signal = getting.follows() ? follow_files(call, group, several, getting) : 0;
+    const Result<int> signal =
+        !getting.follows() ? 0
+        : is_sweep         ? follow_sweep(call, group, getting)
+                           : follow_files(call, group, several, getting, [] { return false; });
     if (!signal.ok()) return complain_for("get", signal.error(), 1);
     if (signal.value() != 0) return 128 + signal.value();
     for (const auto some : group.jobs | std::views::chunk(transfer::FetchScheduler::max_window))

@@ -84,26 +84,37 @@ bool is_active_as_asked(const wire::JobSummary& job, const ParsedOptions& option
   return !job.ended_at && options.has(client::is_waiting(job) ? "queued" : "running");
 }
 
+/// The failed tasks among the chosen ones. The job must be listed with details.
+std::vector<TaskRange> failed_among(const client::ChosenJob& chosen) {
+  std::vector<TaskRange> failed;
+  for (const TaskRange& range : chosen.job.failed_tasks) {
+    const TaskRange among = chosen.tasks.value_or(range);
+    const TaskRange both{std::max(range.first, among.first), std::min(range.last, among.last)};
+    if (both.first <= both.last) failed.push_back(both);
+  }
+  return failed;
+}
+
 /// Of arrays that are there for having failed, the tasks that did.
-int print_selector(client::Session& session, const std::vector<wire::JobSummary>& jobs,
+int print_selector(client::Session& session, const std::vector<client::ChosenJob>& jobs,
                    const ParsedOptions& options) {
   std::vector<client::ChosenJob> chosen;
-  for (const wire::JobSummary& job : jobs) {
+  for (const auto& [job, among] : jobs) {
     client::ChosenJob choice;
     choice.job.id = job.id;
     if (!options.has("failed") || job.tasks == 1 || is_active_as_asked(job, options)) {
-      chosen.push_back(choice);
+      if (chosen.empty() || chosen.back().job.id != job.id) chosen.push_back(choice);
       continue;
     }
     const auto close = client::list_jobs(session, client::ask_about(job.id).queries, true);
     if (!close.ok()) return complain_of_answer(close.error(), session);
     std::uint64_t named = 0;
     for (const wire::JobSummary& same : close.value())
-      for (const TaskRange& tasks : same.failed_tasks) {
+      for (const TaskRange& tasks : failed_among({same, among})) {
         chosen.push_back({choice.job, tasks});
         named += tasks.count();
       }
-    if (named < client::count_to_run_again(job))
+    if (!among && named < client::count_to_run_again(job))
       complain(name_of_job(job.id) + ": only the first " + counted(named, "failed task") +
                " are listed");
   }
@@ -129,7 +140,7 @@ int show_some(client::Session& session, const Call& call) {
   std::vector<Error> none;
   client::JobScope scope;
   scope.everyone = options.has("everyone");
-  scope.details = options.has("search");
+  scope.details = options.has("search") || !options.rest.empty();
   scope.whole_sweep = true;
   if (options.rest.empty()) scope.missing = &none;
   auto all = client::choose_jobs(
@@ -137,24 +148,28 @@ int show_some(client::Session& session, const Call& call) {
   if (!all.ok()) return complain_of_answer(all.error(), session);
   const std::optional<Instant> since = since_of(options).value();
   std::vector<wire::JobSummary> jobs;
-  for (auto& [job, tasks] : all.value()) {
-    if (asks_for_state(options) && !(options.has("failed") && client::has_failed(job)) &&
+  std::vector<client::ChosenJob> matches;
+  for (client::ChosenJob& chosen : all.value()) {
+    wire::JobSummary& job = chosen.job;
+    const bool has_failed = client::has_failed(job) &&
+                            (!chosen.tasks || job.tasks == 1 || !failed_among(chosen).empty());
+    if (asks_for_state(options) && !(options.has("failed") && has_failed) &&
         !is_active_as_asked(job, options))
       continue;
     if (options.has("name") && ::fnmatch(options.last("name").c_str(), job.name.c_str(), 0) != 0)
       continue;
-    if ((job.ended_at && job.ended_at < since) || (!jobs.empty() && jobs.back().id == job.id))
-      continue;
+    if (job.ended_at && job.ended_at < since) continue;
     if (options.has("dir") && !matches_directory(job, options.last("dir"))) continue;
     jobspec::complete_long_command(session, job);
     const auto is_mentioned = [&summary = job](const std::string& text) {
       return client::mentions(summary, text);
     };
     if (!std::ranges::all_of(options.all("search"), is_mentioned)) continue;
-    jobs.push_back(std::move(job));
+    if (jobs.empty() || jobs.back().id != job.id) jobs.push_back(job);
+    matches.push_back(std::move(chosen));
   }
   if (options.has("json")) return print(views::jobs_json(jobs));
-  if (options.has("quiet")) return print_selector(session, jobs, options);
+  if (options.has("quiet")) return print_selector(session, matches, options);
   if (jobs.empty())
     call.voice.say(scope.everyone
                        ? "no jobs match"

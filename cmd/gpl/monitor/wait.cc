@@ -91,8 +91,7 @@ int wait(Call& call) {
   const auto left = std::count_if(ends.begin(), ends.end(),
                                   [](const client::EndedChoice& end) { return !end.outcome; });
   std::vector<client::ChosenJob> failed;
-  for (const client::EndedChoice& end : ends)
-    if (end.outcome && gpl::exit_status(*end.outcome) != 0) failed.push_back(end.job);
+  for (const client::EndedChoice* end : client::failures_among(ends)) failed.push_back(end->job);
   if (!failed.empty() && ends.size() > 1)
     call.voice.say(std::to_string(failed.size()) + " of " + std::to_string(ends.size()) +
                    " did not succeed: " + client::selector_of(failed));
@@ -110,6 +109,7 @@ int wait(Call& call) {
            (ends.size() == 1 ? "The job has"
                              : std::to_string(left) + (left == 1 ? " job has" : " jobs have")) +
            " not ended");
+  report_failure({Code::timeout, client::last_complaint()});
   return 1;
 }
 
@@ -124,6 +124,7 @@ const Command wait_command = {.name = "wait",
                               .takes = Takes::job,
                               .needs = Needs::active_jobs,
                               .fault = wait_fault,
-                              .no_job = exit_failed};
+                              .no_job = exit_failed,
+                              .takes_sweeps = true};
 
 }  // namespace gpl::cmd

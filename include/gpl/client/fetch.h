@@ -31,6 +31,9 @@ Status send_reports(Session& session, std::vector<wire::ForgetFiles> reports);
 wire::AskResults results_so_far(const ChosenJob& chosen,
                                 const std::vector<std::string>& patterns = {});
 
+/// Whether its directory is that of a grid's task, and not one of `JobFiles::separate_tasks`.
+bool is_in_grid_directory(const wire::ResultFile& file);
+
 /// The output files or the source of a job, as its cluster lists them. The session must outlive the
 /// object.
 class JobFiles {
@@ -57,6 +60,8 @@ class JobFiles {
   /// Removes the other files from the list. `is_kept` sees each file once, in order.
   void keep_only(const std::function<bool(const wire::ResultFile&)>& is_kept);
 
+  /// Replaces the directories of a grid's tasks.
+  void rename_directories(const std::map<TaskId, std::string>& names);
   /// Gives each task a ResultFile::directory such as `12.3`, unless it has one from its grid.
   void separate_tasks();
 

@@ -11,9 +11,8 @@
 /// which the tasks of `job` count.
 namespace gpl::client {
 
-/// The parameters, and the values of the selected or else the failed tasks. "" without a grid.
-std::string format_grid_status(Session& session, wire::JobSummary& job,
-                               const std::vector<ChosenJob>& chosen);
+/// The parameters. "" without a grid.
+std::string format_grid_status(Session& session, wire::JobSummary& job);
 /// Null without a grid.
 Json grid_status_json(Session& session, wire::JobSummary& job,
                       const std::vector<ChosenJob>& chosen);

@@ -60,6 +60,8 @@ struct EndedChoice {
 Result<std::vector<EndedChoice>> wait_for(Session& session, const std::vector<ChosenJob>& jobs,
                                           std::optional<Duration> at_most);
 
+/// A pruned task is no failure if another task of its sweep has succeeded.
+std::vector<const EndedChoice*> failures_among(const std::vector<EndedChoice>& ends);
 /// What `gpl wait` exits with: that of the first that failed, else 0.
 int exit_status(const std::vector<EndedChoice>& ends);
 
@@ -74,7 +76,7 @@ struct JobScope {
   bool needs_unique_name = false;
   /// A name means the newest run of each point of its sweep. See sweep.h.
   bool whole_sweep = false;
-  bool has_earlier_runs = false;  ///< with `whole_sweep`: it means all of the sweep's jobs
+  bool has_earlier_runs = false;  ///< with `whole_sweep`: it means all of its unfinished jobs
 };
 
 /// The questions for a selector. A number names a job whosever it is.

@@ -25,7 +25,9 @@ struct MirroredJob {
 
 /// Downloads the changes to the jobs' files until all have ended, and reconnects without a time
 /// limit. Problems with files are only warnings, so the caller must follow this with a whole
-/// download. Returns the signal that interrupted a transfer, or 0.
-Result<int> mirror_jobs(Session& session, const std::vector<MirroredJob>& jobs, const Voice& voice);
+/// download. Returns the signal that interrupted a transfer, or 0. It also returns once
+/// `is_outdated` is true, which it calls after each round.
+Result<int> mirror_jobs(Session& session, const std::vector<MirroredJob>& jobs, const Voice& voice,
+                        const std::function<bool()>& is_outdated);
 
 }  // namespace gpl::client

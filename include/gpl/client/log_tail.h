@@ -12,6 +12,9 @@ namespace gpl::client {
 
 class LogLines;
 
+/// Removes colours and cursor movements, expands tabs, and escapes all other control characters.
+std::string plain_log_line(std::string_view line);
+
 /// Follows a job's output in bounded memory, and keeps its last lines as printable text. Refusals
 /// and gaps appear as lines that start with "gpl: ". It never blocks. The session must outlive it.
 class LogTail {

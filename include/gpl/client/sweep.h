@@ -1,14 +1,31 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "gpl/client/job_choice.h"
 
 /// A sweep is a job with its reruns and extensions. The newest run of each point counts.
 namespace gpl::client {
+
+/// Identifies the points of a job by their values: those of its grid, or its line, or else the task
+/// number. A job may have the same values several times, and those are different points.
+class PointKeys {
+ public:
+  /// `lines` are those of --each-line, --each-file or --chunk. Both must outlive the object.
+  explicit PointKeys(const JobDescription& job, std::string_view lines = {});
+  std::string of(TaskId task) const;
+
+ private:
+  const JobDescription& job_;
+  std::string_view lines_;
+  /// For each axis, the rows that repeat an earlier one, with the number of those.
+  std::vector<std::map<std::uint64_t, std::uint64_t>> repeats_;
+};
 
 /// Finds the newest run of each point without blocking. The session must outlive it.
 class SweepSearch {

@@ -7,8 +7,8 @@
 #include <cstdio>
 #include <optional>
 
+#include "client/downloads/download_record.h"
 #include "gpl/artifact/chunk.h"
-#include "gpl/config/folders.h"
 #include "gpl/core/bytes.h"
 #include "gpl/core/text.h"
 #include "gpl/posix/file.h"
@@ -18,11 +18,6 @@ namespace {
 
 constexpr std::size_t delivered_key_bytes = 8;
 constexpr std::size_t max_delivered_record_bytes = std::size_t{32} << 20U;
-
-std::string download_records() {
-  const std::string state = config::user_folders().value_or({}).state;
-  return state.empty() ? "" : state + "/downloads";
-}
 
 /// A file keeps its key when it is renamed.
 std::uint64_t delivered_key(const artifact::Entry& file, const std::string& kind) {

@@ -41,11 +41,25 @@ void remove_old_download_records(int directory) {
 
 }  // namespace
 
-DownloadRecord::DownloadRecord(std::string target) : target_(std::move(target)) {
+std::string download_records() {
   static const std::string state = config::user_folders().value_or({}).state;
-  if (state.empty()) return;
+  return state.empty() ? "" : state + "/downloads";
+}
+
+Result<posix::Fd> lock_download_records() {
+  const Status made = posix::make_folders(download_records(), 0700);
+  Result<posix::Fd> directory = made.ok() ? posix::open_folder(download_records()) : made.error();
+  for (int tries = 0;
+       directory.ok() && tries < 200 && ::flock(directory.value().get(), LOCK_EX | LOCK_NB) != 0 &&
+       errno == EWOULDBLOCK;
+       ++tries)
+    ::usleep(10'000);
+  return directory;
+}
+
+DownloadRecord::DownloadRecord(std::string target) : target_(std::move(target)) {
+  if (download_records().empty()) return;
   std::error_code ignored;
-  directory_ = state + "/downloads";
   name_ = hex(artifact::quick_sum(std::filesystem::canonical(target_, ignored).string()));
   load();
 }
@@ -53,7 +67,7 @@ DownloadRecord::DownloadRecord(std::string target) : target_(std::move(target)) 
 void DownloadRecord::load() {
   constexpr std::size_t max_bytes = std::size_t{1} << 30U;
   const std::string bytes =
-      posix::read_file_at(AT_FDCWD, directory_ + "/" + name_, max_bytes).value_or("");
+      posix::read_file_at(AT_FDCWD, download_records() + "/" + name_, max_bytes).value_or("");
   for (std::string_view rest = bytes; rest.size() > origin_header_bytes;) {
     const auto number = [&](std::size_t index) {
       return read_u64(rest, index * origin_number_bytes);
@@ -123,15 +137,9 @@ Result<std::string> DownloadRecord::set_newer_aside(JobId job, const std::vector
 }
 
 Status DownloadRecord::add(JobId job, const std::vector<WantedFile>& files) {
-  if (files.empty() || directory_.empty()) return success();
-  const Status made = posix::make_folders(directory_, 0700);
-  const Result<posix::Fd> directory = made.ok() ? posix::open_folder(directory_) : made.error();
+  if (files.empty() || name_.empty()) return success();
+  const Result<posix::Fd> directory = lock_download_records();
   if (!directory.ok()) return directory.error();
-  // The wait is bounded, because the holder may be a suspended process.
-  for (int tries = 0; tries < 200 && ::flock(directory.value().get(), LOCK_EX | LOCK_NB) != 0 &&
-                      errno == EWOULDBLOCK;
-       ++tries)
-    ::usleep(10'000);
   load();
   const std::size_t before = origins_.size();
   for (const WantedFile& file : files)

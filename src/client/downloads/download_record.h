@@ -8,8 +8,14 @@
 
 #include "client/downloads/wanted_file.h"
 #include "gpl/artifact/delivery.h"
+#include "gpl/posix/file.h"
 
 namespace gpl::client {
+
+/// The directory of all records of downloads, or "" if there is no state directory.
+std::string download_records();
+/// Creates and locks it. The wait is bounded, because the holder may be a suspended process.
+Result<posix::Fd> lock_download_records();
 
 /// Remembers which job and attempt the files below one directory came from. The record is in the
 /// state directory. An entry counts only while its file is as the download left it.
@@ -40,7 +46,6 @@ class DownloadRecord {
   void load();
 
   std::string target_;
-  std::string directory_;  ///< of all records; "" if there is no state directory
   std::string name_;
   std::map<std::string, Origin> origins_;
 };

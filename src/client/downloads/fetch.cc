@@ -201,6 +201,19 @@ void JobFiles::keep_only(const std::function<bool(const wire::ResultFile&)>& is_
     if (is_kept(file)) results_.files.push_back(std::move(file));
 }
 
+bool is_in_grid_directory(const wire::ResultFile& file) {
+  TextCursor cursor(*file.directory);
+  return !cursor.take_while(is_digit).empty() && !cursor.take('.');
+}
+
+void JobFiles::rename_directories(const std::map<TaskId, std::string>& names) {
+  for (auto* rows : {&results_.files, &made_directories_, &removed_})
+    for (wire::ResultFile& file : *rows)
+      if (const auto name = names.find(array_task_of(file.task));
+          name != names.end() && is_in_grid_directory(file))
+        file.directory = name->second;
+}
+
 void JobFiles::separate_tasks() {
   removed_.clear();
   for (auto* rows : {&results_.files, &made_directories_})

@@ -15,6 +15,7 @@
 #include <variant>
 
 #include "gpl/artifact/write_gate.h"
+#include "gpl/client/point_directories.h"
 #include "gpl/client/run_report.h"
 #include "gpl/client/tree_changes.h"
 #include "gpl/core/job_paths.h"
@@ -55,8 +56,14 @@ class JobMirror {
     JobFiles& files = listing.value();
     listed_files_ = files.listed().size();
     if (job_.separates_tasks) files.separate_tasks();
+    std::set<std::string> wanted;
+    for (artifact::Entry& entry : job_.select(files.entries()))
+      wanted.insert(std::move(entry.path));
+    const auto is_wanted = [&](const std::string& path) { return wanted.contains(path); };
+    if (Status placed = directories_.place(files, job_.target, is_wanted); !placed.ok())
+      return placed.error();
     std::set<std::string> deleted = find_deleted(files);
-    const bool has_postponed = keep_changed(files);
+    const bool has_postponed = keep_changed(files, wanted);
     move_obstacles(deleted, files);
     // Any changed file may be the successor of a deleted one.
     if ((files.listed().empty() || download(files)) && !has_postponed) remove(deleted);
@@ -184,11 +191,8 @@ class JobMirror {
   }
 
   /// Returns true if a file waits for another try after a failed download.
-  bool keep_changed(JobFiles& files) {
+  bool keep_changed(JobFiles& files, const std::set<std::string>& wanted) {
     bool has_postponed = false;
-    std::set<std::string> wanted;
-    for (artifact::Entry& entry : job_.select(files.entries()))
-      wanted.insert(std::move(entry.path));
     std::set<std::string> taken;
     files.keep_only([&](const wire::ResultFile& file) {
       if (!wanted.contains(relative_path(file.path))) return false;
@@ -263,6 +267,7 @@ class JobMirror {
   Session& session_;
   const MirroredJob& job_;
   const Voice& voice_;
+  PointDirectories directories_{session_, job_.chosen.job.id};
   std::map<std::string, Copy> copies_;  ///< by local path
   std::set<std::string> created_;       ///< files and directories that did not exist before
   std::set<std::string> warnings_;
@@ -282,8 +287,8 @@ Duration pause_after_poll(Duration busy, std::size_t files) {
 
 }  // namespace
 
-Result<int> mirror_jobs(Session& session, const std::vector<MirroredJob>& jobs,
-                        const Voice& voice) {
+Result<int> mirror_jobs(Session& session, const std::vector<MirroredJob>& jobs, const Voice& voice,
+                        const std::function<bool()>& is_outdated) {
   session.reconnect_forever();
   std::list<JobMirror> mirrors;
   for (const MirroredJob& job : jobs) {
@@ -300,6 +305,7 @@ Result<int> mirror_jobs(Session& session, const std::vector<MirroredJob>& jobs,
       files += mirror->listed_files();
       mirror = is_last_poll ? mirrors.erase(mirror) : std::next(mirror);
     }
+    if (is_outdated()) break;
     // One slow poll, such as the first or one during an outage, says little about the next.
     const Duration busy = session.loop().now() - start;
     const Duration pause = pause_after_poll(std::min(busy, std::exchange(last_busy, busy)), files);

@@ -7,6 +7,7 @@
 #include <cstdio>
 
 #include "gpl/client/fetch.h"
+#include "gpl/client/point_directories.h"
 #include "gpl/client/run_report.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
@@ -44,11 +45,12 @@ std::map<JobId, ReplacedFiles> find_replaced(const DownloadRecord& record,
 }
 
 /// Removes and returns the files that can be downloaded again. Raises `level` to their highest.
-ReplacedFiles take_still_stored(Session& session, JobId job, ReplacedFiles& files,
-                                std::size_t& level) {
+ReplacedFiles take_still_stored(Session& session, JobId job, const std::string& target,
+                                ReplacedFiles& files, std::size_t& level) {
   ReplacedFiles found;
-  const Result<JobFiles> listing = JobFiles::ask(session, {job, std::nullopt, false, true});
-  if (!listing.ok()) return found;
+  Result<JobFiles> listing = JobFiles::ask(session, {job, std::nullopt, false, true});
+  if (!listing.ok() || !PointDirectories(session, job).place(listing.value(), target).ok())
+    return found;
   for (const wire::ResultFile& file : listing.value().listed()) {
     const auto own = files.find(std::string(split_level(file.local_path()).rest));
     const std::optional<wire::StoredFile>& stored = *file.stored;
@@ -82,7 +84,7 @@ Status prepare_replacement(Session& session, const DownloadRecord& record,
   for (auto& [job, files] : find_replaced(record, arrived)) {
     const std::string number = std::to_string(job.value);
     std::size_t level = 0;
-    const ReplacedFiles stored = take_still_stored(session, job, files, level);
+    const ReplacedFiles stored = take_still_stored(session, job, arrived.target, files, level);
     const std::string pattern = level == 0 ? "**" : relative_path(stored_path(level, ""));
     if (!stored.empty())
       notices[number] = start + format_replaced(stored) + " from " + name_of_job(job) +

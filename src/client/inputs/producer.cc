@@ -8,6 +8,7 @@
 #include "gpl/artifact/checkpoint_paths.h"
 #include "gpl/client/fetch.h"
 #include "gpl/client/job_choice.h"
+#include "gpl/core/grid.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
 
@@ -41,10 +42,31 @@ std::optional<JobDescription> describe_if_unsaved(Session& session, const wire::
 /// Whether the selected tasks of a failed job may not all have succeeded.
 bool has_failed_already(const ChosenJob& producer) {
   const auto& [job, tasks] = producer;
-  if (!tasks || job.cancelled > 0 || job.failed_tasks.empty()) return true;
+  if (!tasks || job.cancelled > *job.pruned || job.failed_tasks.empty()) return true;
   return std::ranges::any_of(job.failed_tasks, [&](const TaskRange& failed) {
     return failed.first <= producer.tasks->last && producer.tasks->first <= failed.last;
   });
+}
+
+/// An input comes from one job, and from those of which it repeats some tasks.
+Status refuse_extended_sweep(Session& session, const std::string& name) {
+  if (!is_job_name(name)) return success();
+  const auto runs = choose_jobs(session, {name}, {.details = true, .whole_sweep = true});
+  if (!runs.ok() || runs.value().size() < 2) return success();
+  const wire::JobSummary& newest = runs.value().back().job;
+  const auto has_same_tasks = [&](const ChosenJob& run) {
+    const std::optional<JobDescription>& job = run.job.description;
+    const Grid* grid = job ? grid_of(*job) : nullptr;
+    const Grid* own = grid_of(*newest.description);
+    return *newest.description->continues != JobId{} &&
+           (grid == nullptr || (own != nullptr && *grid == *own));
+  };
+  if (newest.name != name || !newest.description ||
+      std::ranges::all_of(runs.value(), has_same_tasks))
+    return success();
+  return Error{Code::unsupported, "the sweep " + in_quotes(name) + " consists of " +
+                                      selector_of(runs.value()) +
+                                      ". Pass --data JOB:PATH=NAME for each job"};
 }
 
 }  // namespace
@@ -54,6 +76,7 @@ Result<std::optional<ChosenJob>> find_producer(Session& session, const JobDescri
   const std::string path =
       stored_path(std::filesystem::path(wish.path).lexically_normal().native());
   for (std::string selector = wish.job;;) {
+    if (Status whole = refuse_extended_sweep(session, selector); !whole.ok()) return whole.error();
     Result<ChosenJob> chosen = choose_job(session, selector, {});
     if (!chosen.ok() && chosen.error().code == Code::invalid)
       return Error{Code::not_found, "there is no such local path, and " + chosen.error().message};
@@ -104,12 +127,24 @@ Status resolve_dependencies(Session& session, std::vector<Dependency>& after,
       continue;
     }
     const std::string name = next != names.end() ? *next++ : "last";
-    const Result<std::vector<ChosenJob>> jobs = choose_jobs(session, {name}, {});
+    const bool is_for_all = dependency.after == After::ok || dependency.after == After::any;
+    const Result<std::vector<ChosenJob>> jobs =
+        choose_jobs(session, {name}, {.details = is_for_all, .whole_sweep = is_for_all});
     const std::string option = "--after " + printable(name) + ": ";
     if (!jobs.ok()) return Error{jobs.error().code, option + jobs.error().message};
-    for (const auto& [job, tasks] : jobs.value()) {
-      if (tasks) return Error{Code::invalid, option + "a job can wait only for a whole job"};
-      after.push_back({job.id, dependency.after});
+    for (const ChosenJob& chosen : jobs.value()) {
+      const auto& [job, tasks] = chosen;
+      if (tasks && job.name != name)
+        return Error{Code::invalid, option + "a job can wait only for a whole job"};
+      // Later jobs of the sweep have repeated its other tasks, which may have failed.
+      if (tasks && job.ended_at && !has_failed_already(chosen)) continue;
+      if (*job.pruned == job.tasks &&
+          std::ranges::any_of(jobs.value(), [&](const ChosenJob& other) {
+            return other.job.name == name && other.job.succeeded > 0;
+          }))
+        continue;
+      if (!std::ranges::contains(after, Dependency{job.id, dependency.after}))
+        after.push_back({job.id, dependency.after});
     }
   }
   return success();

@@ -13,7 +13,8 @@ namespace {
 constexpr std::size_t max_tail_lines = 5000;
 constexpr std::size_t max_tail_line_bytes = 2000;
 
-/// Removes colours and cursor movements, expands tabs, and escapes all other control characters.
+}  // namespace
+
 std::string plain_log_line(std::string_view line) {
   std::string text;
   for (TextCursor cursor(line.substr(0, max_tail_line_bytes)); !cursor.at_end();) {
@@ -30,8 +31,6 @@ std::string plain_log_line(std::string_view line) {
   }
   return line.size() > max_tail_line_bytes ? text + "…" : text;
 }
-
-}  // namespace
 
 LogTail::LogTail(Session& session, JobId job, std::function<void()> on_change)
     : session_(session), on_change_(std::move(on_change)) {
@@ -51,16 +50,16 @@ LogTail::~LogTail() { output_.give_up(); }
 
 void LogTail::follow(const wire::JobSummary& job) {
   wish_ = default_log_wish(job, std::nullopt, false);
-  reader_ = std::make_unique<LogLines>(
-      wish_, [this](std::string_view line) { append(line); }, quiet_);
+  reader_ =
+      std::make_unique<LogLines>(wish_, [this](std::string_view line) { append(line); }, quiet_);
   // The limit applies to each stream of each task.
   const std::uint64_t bytes = std::max<std::uint64_t>(
       (std::uint64_t{256} << 10U) / std::max<std::uint64_t>(job.tasks, 1), 1024);
   const auto request = [this, bytes]() -> wire::Question {
     return wire::Follow{wish_.job, {}, reader_->positions(), true, false, bytes};
   };
-  output_ = session_.ask(
-      request(), [this](wire::Answer&& response) { receive(response); }, request);
+  output_ =
+      session_.ask(request(), [this](wire::Answer&& response) { receive(response); }, request);
 }
 
 void LogTail::receive(const wire::Answer& response) {

@@ -14,6 +14,7 @@
 #include "gpl/client/fetch.h"
 #include "gpl/client/job_words.h"
 #include "gpl/client/peer_run.h"
+#include "gpl/client/point_directories.h"
 #include "gpl/client/tree_changes.h"
 #include "gpl/core/job_paths.h"
 
@@ -95,7 +96,7 @@ artifact::Sparing final_sparing(JobId job, const Attachment& attachment, const J
 }
 
 /// `staying` is left out of a download of all changes.
-Results download_changes(JobFiles& files, JobId job, const Attachment& attachment,
+Results download_changes(Session& session, JobFiles& files, JobId job, const Attachment& attachment,
                          const PathSet& staying, bool deletes, const Voice& voice) {
   const JobSpec& spec = attachment.spec;
   const artifact::PathPatterns declared(with_equivalent_patterns(spec.outputs));
@@ -105,6 +106,12 @@ Results download_changes(JobFiles& files, JobId job, const Attachment& attachmen
                : declared.matches(artifact::changed_path(path));
   };
   const artifact::Sparing sparing = final_sparing(job, attachment, files);
+  if (Status placed =
+          PointDirectories(session, job).place(files, attachment.target_folder, selects);
+      !placed.ok()) {
+    voice.complain("cannot download the job's output files: " + placed.error().message);
+    return {.brought = {}, .kept = {}, .complete = false};
+  }
   TreeChanges changes(files, attachment.target_folder, sparing, selects, deletes);
   files.set_program(program_of(spec));
   int caught_signal = 0;
@@ -209,7 +216,7 @@ Results settle_files(Session& session, const RunReport& report, const Attachment
                               : PathSet();
   PathSet staying = contested;
   staying.insert(refused.begin(), refused.end());
-  Results results = download_changes(files, report.job, attachment, staying,
+  Results results = download_changes(session, files, report.job, attachment, staying,
                                      attachment.is_submitted_directory && refused.empty(), voice);
   if (!refused.empty()) {
     report_changed_inputs(refused, report.job, voice);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <csignal>
 #include <map>
+#include <set>
 #include <span>
 
 #include "client/session/job_names.h"
@@ -131,11 +132,21 @@ Result<std::vector<EndedChoice>> wait_for(Session& session, const std::vector<Ch
   return ends;
 }
 
-int exit_status(const std::vector<EndedChoice>& ends) {
+std::vector<const EndedChoice*> failures_among(const std::vector<EndedChoice>& ends) {
+  std::set<JobId> successful_sweeps;
   for (const EndedChoice& end : ends)
-    if (const int status = end.outcome ? gpl::exit_status(*end.outcome) : 0; status != 0)
-      return status;
-  return 0;
+    if (end.outcome == Outcome{Exited{0}}) successful_sweeps.insert(sweep_of(end.job.job));
+  std::vector<const EndedChoice*> failures;
+  for (const EndedChoice& end : ends)
+    if (end.outcome && gpl::exit_status(*end.outcome) != 0 &&
+        !(is_pruned(*end.outcome) && successful_sweeps.contains(sweep_of(end.job.job))))
+      failures.push_back(&end);
+  return failures;
+}
+
+int exit_status(const std::vector<EndedChoice>& ends) {
+  const std::vector<const EndedChoice*> failures = failures_among(ends);
+  return failures.empty() ? 0 : gpl::exit_status(*failures.front()->outcome);
 }
 
 std::vector<wire::JobQuery> queries_of(const JobSelector& selector, const JobScope& scope) {

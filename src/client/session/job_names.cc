@@ -3,7 +3,9 @@
 #include <fnmatch.h>
 
 #include <algorithm>
+#include <map>
 
+#include "gpl/client/sweep.h"
 #include "gpl/client/text_table.h"
 #include "gpl/config/folders.h"
 #include "gpl/config/job_numbers.h"
@@ -67,6 +69,32 @@ Status keep_one_of_name(Session& session, std::vector<ChosenJob>& named, const J
   return success();
 }
 
+/// The same for the sweeps that share a name. Then selects the runs of the one that remains.
+Status keep_one_sweep(Session& session, std::vector<ChosenJob>& named,
+                      const std::vector<wire::JobSummary>& all, const JobScope& scope) {
+  // A sweep is represented by its newest job, preferably one that has not ended.
+  std::map<JobId, ChosenJob> sweeps;
+  for (ChosenJob& each : std::exchange(named, {}))
+    if (const auto [at, is_new] = sweeps.try_emplace(sweep_of(each.job), each);
+        !is_new && (at->second.job.ended_at || !each.job.ended_at))
+      at->second = std::move(each);
+  for (auto& [first, newest] : sweeps) named.push_back(std::move(newest));
+  std::ranges::sort(named, {}, [](const ChosenJob& each) { return each.job.id; });
+  if (Status one = keep_one_of_name(session, named, scope); !one.ok()) return one;
+  const std::vector<JobId> jobs = jobs_of_sweep(all, named.front().job);
+  if (jobs.size() == 1) return success();
+  named.clear();
+  for (const wire::JobSummary& job : all)
+    if (scope.has_earlier_runs && !job.ended_at && std::ranges::binary_search(jobs, job.id))
+      named.push_back({job, std::nullopt});
+  if (!named.empty()) return success();
+  Result<std::vector<ChosenJob>> runs =
+      newest_runs(session, std::span(jobs).last(scope.has_earlier_runs ? 1 : jobs.size()));
+  if (!runs.ok()) return runs.error();
+  named = std::move(runs).value();
+  return success();
+}
+
 /// Returns nothing if no job has this name or matches it as a glob.
 Result<std::vector<ChosenJob>> jobs_named(Session& session, const std::string& name,
                                           const std::vector<wire::JobSummary>& all,
@@ -79,8 +107,10 @@ Result<std::vector<ChosenJob>> jobs_named(Session& session, const std::string& n
     if (!job.name.empty() &&
         (is_pattern ? ::fnmatch(name.c_str(), job.name.c_str(), 0) == 0 : job.name == name))
       named.push_back({job, std::nullopt});
-  if (!is_pattern && !named.empty())
-    if (Status one = keep_one_of_name(session, named, scope); !one.ok()) return one.error();
+  if (is_pattern || named.empty()) return named;
+  const Status one = scope.whole_sweep ? keep_one_sweep(session, named, all, scope)
+                                       : keep_one_of_name(session, named, scope);
+  if (!one.ok()) return one.error();
   return named;
 }
 
@@ -93,7 +123,8 @@ Result<std::vector<ChosenJob>> tasks_named(Session& session, const std::string& 
   if (!named.ok() || !named.value().empty() || dot == std::string::npos) return named;
   const Result<JobSelector> suffix = parse_job_selector("last" + text.substr(dot));
   if (!suffix.ok()) return named;
-  scope.active = false;  // a replica belongs to one version of its service
+  scope.active = false;       // a replica belongs to one version of its service
+  scope.whole_sweep = false;  // and a task number to one job
   named = jobs_named(session, text.substr(0, dot), all, scope);
   if (named.ok())
     for (ChosenJob& each : named.value()) each.tasks = suffix.value().tasks;

@@ -35,24 +35,12 @@ std::string format_axis(const GridAxis& axis) {
 
 }  // namespace
 
-std::string format_grid_status(Session& session, wire::JobSummary& job,
-                               const std::vector<ChosenJob>& chosen) {
+std::string format_grid_status(Session& session, wire::JobSummary& job) {
   const Grid* grid = grid_for_display(session, job);
   if (grid == nullptr) return "";
   std::string text;
   for (const GridAxis& axis : grid->axes)
     text += "  grid       " + printable(format_axis(axis)) + "\n";
-  const JobShape& shape = job.description->shape;
-  std::vector<TaskRange> ranges = selected_grid_tasks(job.id, chosen);
-  const std::size_t limit = ranges.empty() ? 20 : views::max_listed_tasks;
-  if (ranges.empty()) ranges = job.tasks <= limit ? std::vector{tasks_of(shape)} : job.failed_tasks;
-  const std::vector<TaskId> tasks = views::first_tasks(shape, ranges, limit + 1);
-  for (std::size_t i = 0; i < tasks.size(); ++i) {
-    if (i == limit) return text + "  task       ...\n";
-    const auto has_task = [&](const TaskRange& range) { return range.contains(tasks[i]); };
-    text += "  task       " + task_label(grid, tasks[i]) +
-            (std::ranges::any_of(job.failed_tasks, has_task) ? " (failed)\n" : "\n");
-  }
   return text;
 }
 

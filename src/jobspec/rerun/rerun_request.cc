@@ -220,6 +220,8 @@ Result<JobRequest> original_request(client::Session& session, const Rerun& rerun
 Result<JobId> submit_rerun(client::Session& session, JobRequest request, const Rerun& rerun,
                            const Surroundings& around, const client::Voice& voice) {
   warn_of_ignored_options(request, RunMode::detached);
+  if (rerun.job.is_own && request.job.spec.name == rerun.job.name)
+    request.job.sweep = sweep_of(rerun.job);
   keep_input_conditions(session, rerun, request);
   const auto is_kept = [&](const JobInput& input) {
     return std::ranges::contains(*request.job.spec.inputs, input) ||
