@@ -177,6 +177,18 @@ def test_jobs_are_filtered_and_paged_newest_first(web, run):
         assert web.api(f"jobs/{jobs[0]}")["category"] == state
 
 
+def test_a_search_finds_what_the_page_shows_and_an_exact_number_first(web, run):
+    first = submit(run, "echo 'Résumé' {opt}", "--grid", "opt=adam,sgd")
+    second = submit(run, f"echo {first}")
+
+    def found(text):
+        return [job["job"] for job in web.api("jobs", q=text)["jobs"]]
+    for text in web.api(f"jobs/{first}")["command_text"], "RÉSUMÉ", "opt=sgd":
+        assert found(text) == [int(first)]
+    assert found(run.work) == [int(second), int(first)]
+    assert found(first) == [int(first), int(second)]
+
+
 def test_a_waiting_job_has_an_explanation_and_no_output(web, run):
     job = submit(run, "true", *NO_MACHINE, wait=False)
     assert web.api(f"jobs/{job}/explanation")["peers"][0]["fits"] == "no"
@@ -224,16 +236,44 @@ def test_an_array_is_shown_by_task(web, run):
 
 
 def test_a_task_shows_its_line(web, run):
-    (run.work / "lines").write_text("lr=0.1\n<b>lr=0.2\n")
-    job = submit(run, "true", "--each-line", "lines", *NO_MACHINE, wait=False)
-    assert [web.api(f"jobs/{job}/parameters", task=task)["line"] for task in (0, 1)] == ["lr=0.1", "<b>lr=0.2"]
-    assert web.request(f"/api/jobs/{job}/parameters?task=2").status == 400
-    job = submit(run, "true", "--array", "1,5", *NO_MACHINE, wait=False)
-    assert [web.request(f"/api/jobs/{job}/parameters?task={task}").status for task in (1, 2)] == [200, 404]
-    lines = [str(number) * 100_000 for number in range(10)] * 5  # more than one chunk
+    lines = ["<b>lr=0.2", *[str(number) * 100_000 for number in range(10)] * 5]  # more than one chunk
     (run.work / "lines").write_text("\n".join(lines))
     job = submit(run, "true", "--each-line", "lines", *NO_MACHINE, wait=False)
-    assert [task for task in range(50) if web.api(f"jobs/{job}/parameters", task=task)["line"] != lines[task]] == []
+    tasks = [task for first in (0, 20, 40) for task in web.api(f"jobs/{job}/tasks", task=first)["tasks"]]
+    assert len(tasks) == 51
+    assert [task["task"] for task in tasks if task["values"] != [["line", lines[task["task"]]]]] == []
+    assert web.request(f"/api/jobs/{job}/tasks?task=51").status == 400
+    job = submit(run, "true", "--array", "1,5", *NO_MACHINE, wait=False)
+    assert [task["task"] for task in web.api(f"jobs/{job}/tasks", task=2)["tasks"]] == [1, 5]
+
+
+def test_a_file_is_sent_as_plain_bytes_up_to_a_limit(web, run):
+    job = submit(run, "echo '<script>' > a.html; seq 400000 > long; truncate -s 33M huge; ln -s /etc/passwd link")
+
+    def read(query):
+        return web.request(f"/api/jobs/{job}/file?{query}")
+    page = read("path=a.html")
+    assert (page.body, page.headers["Content-Type"]) == (b"<script>\n", "application/octet-stream")
+    assert page.headers["X-Content-Type-Options"] == "nosniff"
+    assert read("path=long").body.split() == [b"%d" % number for number in range(1, 400001)]
+    assert read("path=long&head=4").body == b"1\n2\n"
+    assert read("path=huge").status == 413
+    assert read("path=link").body == b"/etc/passwd"
+    assert {read(f"path={path}").status for path in ("", "missing", "/etc/passwd", "../" * 12 + "etc/passwd")} == {502}
+
+
+def test_a_name_compares_its_sweep_until_another_job_takes_it(web, run):
+    first = submit(run, "true {a}", "--name", "fit", "--grid", "a=1,2")
+    rerun = ok(run, "rerun", f"{first}.1")
+    other = submit(run, "true", "--name", "base line")
+    assert web.api(f"jobs/{first}/sweep")["jobs"] == "fit"
+    rows = web.api("compare", jobs="fit,base line")["rows"]
+    assert [row["label"] for row in rows] == [f"{first}.0 a=1", f"{rerun}.1 a=2", f"{other} base line"]
+    with Web(run, "fit") as opened:
+        assert opened.url.endswith("&compare=fit")
+    submit(run, "true", "--name", "fit")
+    assert web.api(f"jobs/{first}/sweep")["jobs"] == str(first)
+    assert web.request("/api/compare?jobs=unknown").status == 404
 
 
 def test_a_gang_has_a_log(web, run):
@@ -333,9 +373,10 @@ class TestOtherUsers:
         machine = getattr(site, role)
         machine.take_key(site.login, role)
         public = [*CLUSTER_PATHS, site.job, f"{site.job}/explanation", f"{site.job}/resources"]
+        private = ["log", "files", "file?path=a", "tasks"]
         with Web(machine, "--peers", site.address) as server:
-            responses = server.fetch_on_machine(*public, f"{site.job}/log", f"{site.job}/files")
-        assert [status for status, _ in responses] == [200] * len(public) + [403, 403]
+            responses = server.fetch_on_machine(*public, *(f"{site.job}/{name}" for name in private))
+        assert [status for status, _ in responses] == [200] * len(public) + [403] * len(private)
         assert "private" not in str(responses)
 
     def test_a_member_reads_an_own_log_until_revoked(self, site):

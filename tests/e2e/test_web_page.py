@@ -9,6 +9,7 @@ import pytest
 from browser import PHONE, chromium, web_server
 from cluster import Cluster
 from conftest import eventually, worker_cpus
+from PIL import Image
 from processes import alive
 from selenium.webdriver.common.keys import Keys
 from services import SERVER
@@ -383,9 +384,9 @@ def test_a_grid_lists_its_values_as_text(page, lab):
     job = lab.node.submit("--after", lab.jobs.train, "--grid", f"tag={MARKUP}", "--grid", "seed=101:125",
                           "--", "true")
     page.visit(f"/jobs/{job}")
-    page.wait_for(".grid-tasks", MARKUP, "120")
+    page.wait_for("table.tasks", MARKUP, "120", "waiting")
     page.click("Next tasks")
-    page.wait_for(".grid-tasks", "125")
+    page.wait_for("table.tasks", "125")
     lab.node("cancel", job, check=True)
 
 
@@ -446,3 +447,54 @@ def test_a_comparison_finds_its_metrics_and_draws_only_curves(lab, page):
     page.wait(lambda: page.texts("figcaption") == ["error"] and page.texts("td.array"))
     page.emulate(PHONE)
     page.wait_until("document.querySelector('td.array').offsetWidth < 200")
+
+
+def test_a_task_shows_its_own_outcome_while_another_runs(lab, page):
+    job = lab.node.submit("--array", "1-3", "--", "sh", "-c",
+                          "case $GPL_TASK_ID in 1) kill -9 $$;; 2) exit 7;; 3) sleep 1h;; esac")
+    page.visit(f"/jobs/{job}?task=2")
+    page.wait(lambda: page.texts("table.tasks .badge") == ["failed (SIGKILL)", "failed (7)", "running"])
+    page.wait_for(".columns", "exited with code 7")
+    assert "Following" not in page.texts("main")[0]
+    lab.node("cancel", job, check=True)
+
+
+def test_files_are_shown_as_text_or_images_and_compared(lab, page, base):
+    for width in 10, 20:
+        Image.new("RGB", (width, 5)).save(base / f"{width}.png")
+    markup = '<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9" onload="alert(1)"/>'
+    job = lab.node.submit("--grid", "width=10,20", "--", "sh", "-c",
+                          'cp "$0/$1.png" plot_$1.png; printf %s "$2" | tee a.svg > svg.png', base, "{width}", markup)
+    lab.node("wait", job, check=True)
+    widths = "[...document.querySelectorAll('main img')].map(each => each.naturalWidth)"
+    page.visit(f"/jobs/{job}?task=1")
+    page.click("a.svg")
+    page.wait_for(".files pre", markup)
+    page.click("svg.png")
+    page.wait_until("document.querySelector('main img')?.alt.includes('not a valid image')")
+    page.click("plot_20.png")
+    page.wait(lambda: page.evaluate(widths) == [20])
+    page.driver.execute_cdp_cmd("Browser.setDownloadBehavior", {"behavior": "allow", "downloadPath": str(base)})
+    page.click("Download")
+    page.wait(lambda: (base / "a.svg").exists() and (base / "a.svg").read_text() == markup)
+    page.visit(f"/jobs/compare?jobs={job}&image=plot_*.png")
+    page.wait(lambda: page.evaluate(widths) == [10, 20])
+
+
+def test_the_last_plot_can_be_switched_off(lab, page):
+    page.visit(f"/jobs/compare?jobs={lab.jobs.array}&plot={lab.jobs.array}.1")
+    page.click("Plot")
+    page.wait_for(".toolbar", "4 runs, 0 plotted")
+
+
+def test_the_list_marks_a_job_that_cannot_fit_and_keeps_its_position(lab, page):
+    job = lab.node.submit("--allow-pending", "--gpus", "64", "--", "true")
+    page.emulate((360, 200))
+    page.visit(f"/jobs?q={job}")
+    page.wait_for("summary", "no machine can run it")
+    lab.node("cancel", job, check=True)
+    page.visit("/jobs?state=any")
+    page.evaluate("(scrollTo(0, 400), document.querySelector('.row-link').click())")
+    page.wait_for("h1", "Job ")
+    page.driver.back()
+    page.wait_until("scrollY === 400 && document.querySelector('table.jobs') !== null")

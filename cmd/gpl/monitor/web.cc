@@ -68,8 +68,20 @@ std::string web_fault(const ParsedOptions& options) {
 /// Returns the part of the URL's fragment that selects JOB.
 Result<std::string> web_job_fragment(Call& call) {
   if (call.options.rest.empty()) return std::string();
-  const Result<client::ChosenJob> chosen = client::choose_job(
-      *call.session, call.options.rest.front(), {.everyone = call.options.has("everyone")});
+  const std::string& name = call.options.rest.front();
+  const bool everyone = call.options.has("everyone");
+  if (const auto runs =
+          client::choose_jobs(*call.session, {name}, {.everyone = everyone, .whole_sweep = true});
+      runs.ok() && runs.value().size() > 1 && runs.value().front().job.name == name) {
+    // The page splits names at commas, and prefers the user's own jobs.
+    const bool is_clear = runs.value().front().job.is_own && !name.contains(',');
+    std::string fragment = "&compare=";
+    for (const char c : is_clear ? name : client::selector_of(runs.value()))
+      fragment += is_alphanumeric(c) ? std::string(1, c) : "%" + hex_of_bytes({&c, 1});
+    return fragment;
+  }
+  const Result<client::ChosenJob> chosen =
+      client::choose_job(*call.session, name, {.everyone = everyone});
   if (!chosen.ok()) return chosen.error();
   const auto& [job, tasks] = chosen.value();
   return "&job=" + std::to_string(job.id.value) +

@@ -18,7 +18,7 @@ constexpr std::size_t max_running_exchanges = 4;
 /// observer gets no large response to them.
 bool reads_job_output(const Request& request) {
   return request.path.ends_with("/log") || request.path.ends_with("/files") ||
-         request.path.ends_with("/parameters");
+         request.path.ends_with("/file") || request.path.ends_with("/tasks");
 }
 
 void reject_path(WebExchange& exchange) {
@@ -31,8 +31,9 @@ void route_job(WebExchange& exchange, JobId id, std::string_view suffix) {
                         : suffix == "/explanation" ? get_web_explanation
                         : suffix == "/resources"   ? get_web_resources
                         : suffix == "/files"       ? get_web_files
-                        : suffix == "/parameters"  ? get_web_parameters
-                        : suffix == "/grid"        ? get_web_grid
+                        : suffix == "/file"        ? get_web_file
+                        : suffix == "/tasks"       ? get_web_tasks
+                        : suffix == "/sweep"       ? get_web_sweep
                         : suffix == "/log"         ? get_web_log
                                                    : nullptr;
   if (endpoint == nullptr) return reject_path(exchange);

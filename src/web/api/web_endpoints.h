@@ -24,11 +24,8 @@ void get_web_services(WebExchange& exchange);
 void get_web_job(WebExchange& exchange, const wire::JobSummary& job);
 void get_web_explanation(WebExchange& exchange, const wire::JobSummary& job);
 void get_web_resources(WebExchange& exchange, const wire::JobSummary& job);
-/// The values that distinguish one task of an array.
-void get_web_parameters(WebExchange& exchange, const wire::JobSummary& job);
-/// The page of a grid's tasks that has the requested one.
-void get_web_grid(WebExchange& exchange, const wire::JobSummary& job);
-void get_web_files(WebExchange& exchange, const wire::JobSummary& job);
+/// The page of tasks that has the requested one, with their states and values.
+void get_web_tasks(WebExchange& exchange, const wire::JobSummary& job);
 /// `job_json` with the display strings.
 Json web_job_json(const wire::JobSummary& job);
 /// Never `any` or `active`.
@@ -36,7 +33,13 @@ wire::JobFilter::State job_category(const wire::JobSummary& job);
 /// Whether the peer lets this client read the job's output. Requires a listing with details.
 bool is_job_readable(const wire::JobSummary& job);
 
+// web_files.cc
+void get_web_files(WebExchange& exchange, const wire::JobSummary& job);
+void get_web_file(WebExchange& exchange, const wire::JobSummary& job);
+
 // web_compare.cc
+/// The value of the parameter `jobs` that selects the job's sweep, or else the job.
+void get_web_sweep(WebExchange& exchange, const wire::JobSummary& job);
 void get_web_comparison(WebExchange& exchange);
 void get_web_curves(WebExchange& exchange);
 void get_web_metrics_files(WebExchange& exchange);

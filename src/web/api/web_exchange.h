@@ -43,7 +43,7 @@ class WebExchange {
   void query_jobs(const wire::ListJobs& list,
                   const std::function<void(const std::vector<wire::JobSummary>&)>& callback);
   /// Keeps an operation alive until the exchange is destroyed.
-  void hold(std::shared_ptr<void> operation) { operation_ = std::move(operation); }
+  void hold(std::shared_ptr<void> operation) { operations_.push_back(std::move(operation)); }
 
   void respond(const Response& response);
   /// Adds "now_ms" to the object.
@@ -57,7 +57,7 @@ class WebExchange {
   Request request_;
   Respond respond_;
   std::vector<client::Asked> queries_;
-  std::shared_ptr<void> operation_;
+  std::vector<std::shared_ptr<void>> operations_;
 };
 
 }  // namespace gpl::web

@@ -21,11 +21,17 @@ std::optional<JobCategory> parse_job_category(const std::string& name) {
   return std::nullopt;
 }
 
-void send_job_page(WebExchange& exchange, JobSummaries jobs, std::size_t limit) {
+/// `exact` is the job whose number was searched for. It leads the first page, and is on no other.
+void send_job_page(WebExchange& exchange, JobSummaries jobs, std::size_t limit,
+                   const JobSummaries& exact = {}) {
   JobId next_before;
   if (jobs.size() > limit) {
     jobs.resize(limit);
     next_before = jobs.back().id;
+  }
+  for (const wire::JobSummary& job : exact) {
+    std::erase_if(jobs, [&](const wire::JobSummary& each) { return each.id == job.id; });
+    if (exchange.request().parameter("before").empty()) jobs.insert(jobs.begin(), job);
   }
   exchange.succeed({{"jobs", list_of(jobs, web_job_json)}, {"next_before", or_null(next_before)}});
 }
@@ -60,9 +66,14 @@ void get_web_jobs(WebExchange& exchange) {
   ++filter.limit;  // the extra job shows whether another page follows
   wire::JobQuery query{Which::all, {}, {}, true};
   if (*before != 0) query = {Which::range, JobId{1}, JobId{*before - 1}, true};
-  exchange.query_jobs(
-      filtered_job_list(query, std::move(filter)),
-      [&exchange, limit](const JobSummaries& jobs) { send_job_page(exchange, jobs, *limit); });
+  const auto list_page = [=, &exchange](const JobSummaries& exact) {
+    exchange.query_jobs(filtered_job_list(query, filter), [=, &exchange](const JobSummaries& jobs) {
+      send_job_page(exchange, jobs, *limit, exact);
+    });
+  };
+  const JobId number{number_in<std::uint32_t>(trimmed(filter.text)).value_or(0)};
+  if (number == JobId{}) return list_page({});
+  exchange.query_jobs(filtered_job_list({Which::range, number, number, true}, filter), list_page);
 }
 
 void get_web_queue(WebExchange& exchange) {

@@ -15,7 +15,9 @@ export function adoptToken() {
   // fetch() rejects a header with other characters, which would look like a lost connection.
   saveSetting("token", (values.get("token") || "").replace(/[^!-~]/g, "?"));
   const job = Number(values.get("job"));
-  history.replaceState(null, "", job ? withQuery(`#/jobs/${job}`, {task: values.get("task")}) : "#/gpus");
+  const jobs = values.get("compare");
+  history.replaceState(null, "", job ? withQuery(`#/jobs/${job}`, {task: values.get("task")}) :
+    jobs ? withQuery("#/jobs/compare", {jobs}) : "#/gpus");
   return true;
 }
 
@@ -31,7 +33,8 @@ export async function request(path, controller) {
   try {
     const headers = {Authorization: `Bearer ${loadSetting("token")}`};
     const response = await fetch(`/api/${path}`, {headers, signal: controller.signal, cache: "no-store"});
-    if (response.ok) return {data: await response.json(), error: null};
+    const isFile = response.headers.get("Content-Type") === "application/octet-stream";
+    if (response.ok) return {data: await (isFile ? response.arrayBuffer() : response.json()), error: null};
     const body = await response.json().catch(() => ({error: response.statusText}));
     return {data: null, error: {status: response.status, message: body.error}};
   } catch {

@@ -11,13 +11,20 @@ import {printable} from "./text.js";
 
 const SERIES_COLORS = ["busy", "memory", "good", "warning", "bad", "muted"];
 export const MAX_SERIES = SERIES_COLORS.length;
+const DASHES = [[], [8, 2], [2, 2], [14, 3], [8, 2, 2, 2], [4, 4]];
 
 /** @param {string} name */
 const color = (name) => getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim();
 
 /** @param {number} index */
-const lineStyle = (index) =>
-  ({borderColor: color(SERIES_COLORS[index]), borderWidth: 1.5, borderDash: index ? [2 * index, 2] : []});
+const lineStyle = (index) => ({
+  borderColor: color(SERIES_COLORS[index % MAX_SERIES]), borderWidth: 1.5,
+  borderDash: DASHES[(index + Math.floor(index / MAX_SERIES)) % DASHES.length],
+});
+
+/** @param {number} value */
+const axisLabel = (value) => value && (Math.abs(value) >= 1e6 || Math.abs(value) < 1e-4) ?
+  Number(value.toPrecision(6)).toExponential().replace("+", "") : `${Number(value.toPrecision(6))}`;
 
 /**
  * A sample of a series' line.
@@ -110,23 +117,23 @@ export class Charts {
 
   /**
    * A chart with two numeric axes.
-   * @param {string} title Identifies the chart.
+   * @param {string} title Together with the axis, it identifies the chart.
    * @param {string} axis The name of the horizontal axis.
-   * @param {{name: string, points: {y: unknown}[]}[]} series At most MAX_SERIES. A point is {x, y}; a null y is a gap.
+   * @param {{name: string, points: {y: unknown}[]}[]} series A point is {x, y}; a null y is a gap.
    * @param {boolean} isLogarithmic
    */
   curves(title, axis, series, isLogarithmic) {
     const text = color("muted");
-    const canvas = this.draw(title, series.map(({name, points}, index) => ({
+    const canvas = this.draw(`${title} ${axis}`, series.map(({name, points}, index) => ({
       label: printable(name), data: points, ...lineStyle(index),
       pointRadius: points.length < 20 ? 2 : pointRadii(points.map(({y}) => y)),
     })), {
       animation: false, maintainAspectRatio: false, interaction: {mode: "nearest", intersect: false},
       scales: {
-        x: {type: "linear", grid: {display: false}, ticks: {color: text, maxRotation: 0},
+        x: {type: "linear", grid: {display: false}, ticks: {color: text, maxRotation: 0, callback: axisLabel},
           title: {display: true, text: axis, color: text}},
         y: {type: isLogarithmic ? "logarithmic" : "linear", grid: {color: color("border"), drawBorder: false},
-          ticks: {color: text, maxTicksLimit: 6, callback: (/** @type {number} */ y) => `${+y.toPrecision(6)}`}},
+          ticks: {color: text, maxTicksLimit: 6, callback: axisLabel}},
       },
       plugins: {
         legend: {display: false},
@@ -136,7 +143,7 @@ export class Charts {
         }},
       },
     });
-    return h("figure", {key: title}, h("figcaption", {}, title),
+    return h("figure", {key: `${title} ${axis}`}, h("figcaption", {}, title),
       h("div.chart", {role: "img", "aria-label": `${title} by ${axis}`}, canvas));
   }
 

@@ -1,22 +1,28 @@
-// The table of `gpl compare`, and the curves of its metrics.
-import {Charts, legend, MAX_SERIES, seriesKey} from "./charts.js";
+// The table of `gpl compare`, with the curves and images of its runs.
+import {Charts, legend, seriesKey} from "./charts.js";
+import {imagesCard} from "./compare_images.js";
 import {badge, card, choice, commands, heading, loaded, note, placeholder, warning} from "./components.js";
 import {h} from "./dom.js";
 import {counted} from "./format.js";
+import {runLink} from "./job_parts.js";
 import {parameter, routeWith, setParameters, withQuery} from "./route.js";
 
 /**
- * @typedef {{id: string, cells: string[], problem: string?}} Row
+ * @typedef {{id: string, label: string, values: string[], cells: string[], problem: string?}} Row
  * @typedef {{columns: string[], rows: Row[], total: number, active: boolean, problems: string[], warnings: string[]}}
  *   Comparison
- * @typedef {{id: string, values: string, records: [string, number | null][][], problem: string?}} Run
+ * @typedef {{name: string, axis: string, points: [number, number?][]}} Curve
+ * @typedef {{id: string, label: string, series: Curve[], problem: string?}} Run
  */
 
 const PAGE_ROWS = 100;
 const MAX_CHARTS = 12;
-const AXES = ["step", "global_step", "_step", "iteration", "iter", "epoch", "index"];
+const MAX_PLOTTED_RUNS = 24;
+const NO_RUNS = "none";
 // Durations count too.
 const NUMBER = /^([-+]?(\.?\d.*|nan|inf(inity)?))?$/i;
+// A name may contain spaces.
+const SEPARATORS = /\s*,[\s,]*|(?<=^[\d\s,.-]+)\s+/g;
 const LONG_ARRAY = /^\[.{24}/s;
 
 /**
@@ -43,16 +49,15 @@ function sortHeader(name, style = "") {
  * @param {number} series The index of the run's curves, or -1.
  */
 function tableRow({id, cells, problem}, styles, plotted, series) {
-  const [job, task = null] = id.split(".");
   const isPlotted = plotted.includes(id);
-  const toggled = isPlotted ? plotted.filter((each) => each !== id) : [...plotted.slice(0, MAX_SERIES - 1), id];
+  const toggled = isPlotted ? plotted.filter((each) => each !== id) : [...plotted, id];
   return h("tr", {key: id},
-    h("td", {}, h("a.row-link", {href: withQuery(`#/jobs/${job}`, {task})}, id), " ", series >= 0 && seriesKey(series),
+    h("td", {}, runLink(id), " ", series >= 0 && seriesKey(series),
       problem && h("span", {title: problem}, badge("failed", "incomplete"))),
     cells.map((cell, at) => h(`td${LONG_ARRAY.test(cell) ? ".array" : styles[at]}`, {title: cell}, cell || "-")),
-    plotted.length > 0 && h("td", {}, h("button", {
+    h("td", {}, h("button", {
       "aria-label": `Plot ${id}`, "aria-pressed": String(isPlotted),
-      onclick: () => setParameters({plot: toggled.join(",")}),
+      disabled: toggled.length > MAX_PLOTTED_RUNS, onclick: () => setParameters({plot: toggled.join(",") || NO_RUNS}),
     }, "Plot")));
 }
 
@@ -63,40 +68,31 @@ function tableCard({columns, rows, total}, plotted, drawn) {
   return h("section.card", {},
     h("div.comparison", {}, h("table", {},
       h("thead", {}, h("tr", {}, sortHeader("job"), columns.map((name, at) => sortHeader(name, styles[at])),
-        plotted.length > 0 && h("th", {scope: "col"}, "curves"))),
+        h("th", {scope: "col"}, "shown"))),
       h("tbody", {}, rows.map((row) => tableRow(row, styles, plotted, drawn.findIndex(({id}) => id === row.id)))))),
     h("nav.toolbar", {"aria-label": "Pages"},
-      note(rows.length < total && `${offset + 1} to ${offset + rows.length} of `, counted(total, "run")),
+      note(rows.length < total && `${offset + 1} to ${offset + rows.length} of `, counted(total, "run"),
+        plotted.length < total && `, ${plotted.length} plotted`,
+        plotted.length === MAX_PLOTTED_RUNS && total > MAX_PLOTTED_RUNS && ". Switch one off to add another"),
       offset > 0 && h("a.button", {href: routeWith({offset: Math.max(offset - PAGE_ROWS, 0)})}, "Previous"),
       offset + rows.length < total && h("a.button", {href: routeWith({offset: offset + PAGE_ROWS})}, "Next")));
 }
 
 /**
- * One metric's points in each run. A record that lacks the metric has no point, so the line crosses it.
- * @param {string} metric
- * @param {Map<string, number | null>[][]} records By run.
- */
-function plotOf(metric, records) {
-  const having = records.map((list) => list.filter((record) => record.has(metric)));
-  const axis = AXES.find((name) => having.every((list) => !list.length || list.some((record) => record.has(name))));
-  const points = records.map((list) => list
-    .map((record, at) => ({x: axis ? record.get(axis) : 100 * (at + 1) / list.length, y: record.get(metric)}))
-    .filter(({x, y}) => typeof x === "number" && y !== undefined));
-  return {metric, axis: axis || "% of the file", points};
-}
-
-/**
- * The metrics that have a curve, and the runs that appear in their charts.
+ * The metrics that have a curve, and the runs that appear in their charts. Series share a chart only if they have the
+ * same axis.
  * @param {Run[]} runs
  */
 function findCurves(runs) {
-  const records = runs.map((run) => run.records.map((record) => new Map(record)));
   const hasNumber = (/** @type {{y: unknown}[]} */ points) => points.some(({y}) => y !== null);
+  const keyOf = (/** @type {Curve} */ {name, axis}) => JSON.stringify([name, axis]);
+  const byRun = runs.map((run) => new Map(run.series.map((curve) => [keyOf(curve), curve])));
   const sort = parameter("sort").replace(/\.last$/, "");  // The column of an array's last element.
-  const plots = [...new Set(records.flat().flatMap((record) => [...record.keys()]))]
-    .filter((name) => !AXES.includes(name)).sort((one, other) => Number(other === sort) - Number(one === sort))
-    .map((metric) => plotOf(metric, records))
-    .filter(({points}) => points.some((list) => list.length > 1 && hasNumber(list)));
+  const plots = [...new Map(byRun.flatMap((curves) => [...curves]))]
+    .map(([key, {name, axis}]) =>
+      ({metric: name, axis, points: byRun.map((curves) => (curves.get(key)?.points || []).map(([x, y]) => ({x, y})))}))
+    .filter(({points}) => points.some((list) => list.length > 1 && hasNumber(list)))
+    .sort((one, other) => Number(other.metric === sort) - Number(one.metric === sort));
   const kept = [...runs.keys()].filter((at) => plots.slice(0, MAX_CHARTS).some(({points}) => hasNumber(points[at])));
   return {
     drawn: kept.map((at) => runs[at]),
@@ -108,7 +104,7 @@ function findCurves(runs) {
 function curveCharts(charts, {drawn, plots}) {
   if (!plots.length) return note("No metric of these runs has more than one value.");
   const isLogarithmic = parameter("scale") === "log";
-  const names = drawn.map((run) => `${run.id} ${run.values}`);
+  const names = drawn.map((run) => run.label);
   return h("div.stack", {},
     h("div.toolbar", {}, legend(names),
       h("div.trailing", {}, choice("Scale", "scale", [["", "Linear"], ["log", "Logarithmic"]]))),
@@ -132,9 +128,10 @@ export function compareView(scope) {
     /** @param {Comparison} data */
     const show = (data) => {
       intervalMs = data.active || data.problems.length ? 3000 + data.total : 30000;
-      const plotted = (!metrics ? [] : plot ? plot.split(",") : data.rows.map((row) => row.id)).slice(0, MAX_SERIES);
+      const plotted = (plot === NO_RUNS ? [] : plot ? plot.split(",") : data.rows.map((row) => row.id))
+        .slice(0, MAX_PLOTTED_RUNS);
       /** @type {import("./resource.js").Resource<{runs: Run[]}>?} */
-      const runs = plotted.length ?
+      const runs = metrics && plotted.length ?
         scope.poll(withQuery("compare/curves", {jobs: plotted.join(","), metrics}), intervalMs) : null;
       const curves = findCurves(runs && runs.data ? runs.data.runs : []);
       return [
@@ -148,7 +145,9 @@ export function compareView(scope) {
           response.runs.map(({id, problem}) => problem && warning(`run ${id}: ${problem}`)),
           curveCharts(charts, curves),
         ])),
-        commands(["compare", jobs, metrics && `--metrics=${metrics}`, sort && `--sort=${sort}`,
+        imagesCard(scope, plotted.map((id) => data.rows.find((row) => row.id === id) || {id, label: id, values: []}),
+          Math.max(intervalMs, 10000)),
+        commands(["compare", ...jobs.split(","), metrics && `--metrics=${metrics}`, sort && `--sort=${sort}`,
           reverse && "--reverse", "--csv"].filter(Boolean)),
       ];
     };
@@ -157,8 +156,8 @@ export function compareView(scope) {
 
   return () => h("div.stack", {},
     heading("Compare"),
-    h("div.toolbar", {}, field("Jobs, such as 12, 15-17 or last", "jobs"),
+    h("div.toolbar", {}, field("Jobs, such as 12, 15-17, last or a name", "jobs"),
       field("Another metrics file, such as log.csv", "metrics")),
-    parameter("jobs") ? comparison(parameter("jobs").replace(/[\s,]+/g, ",")) :
-      placeholder("No jobs are selected", note("Enter job numbers to see how their runs differ.")));
+    parameter("jobs") ? comparison(parameter("jobs").replace(SEPARATORS, ",")) :
+      placeholder("No jobs are selected", note("Enter job numbers or names to see how their runs differ.")));
 }

@@ -106,18 +106,23 @@ export function searchField(label, name) {
 
 let toastTimer = 0;
 
+/** @param {string} text */
+export function toast(text) {
+  render(byId("toast"), text);
+  clearTimeout(toastTimer);
+  toastTimer = setTimeout(() => render(byId("toast")), 3000);
+}
+
 /** @param {Element} code */
 async function copy(code) {
   try {
     await navigator.clipboard.writeText(code.textContent || "");
-    render(byId("toast"), "Copied");
+    toast("Copied");
   } catch {
     const selection = getSelection();
     if (selection) selection.selectAllChildren(code);
-    render(byId("toast"), "The clipboard is unavailable. Copy the selected command.");
+    toast("The clipboard is unavailable. Copy the selected command.");
   }
-  clearTimeout(toastTimer);
-  toastTimer = setTimeout(() => render(byId("toast")), 3000);
 }
 
 /**

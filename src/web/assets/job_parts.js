@@ -3,7 +3,7 @@ import {badge, loaded, note, table, warning} from "./components.js";
 import {h} from "./dom.js";
 import {counted, decimal} from "./format.js";
 import {stackedBar} from "./graphics.js";
-import {withQuery} from "./route.js";
+import {parameter, withQuery} from "./route.js";
 
 /** @typedef {import("./types.js").Job} Job */
 
@@ -19,9 +19,14 @@ export const hasFailedTasks = (job) => job.category === "failed" && !job.service
 export const jobBadge = (job) => badge(job.service && isActive(job) ? job.service.state : job.category,
   hasFailedTasks(job) ? `${job.failed} of ${job.tasks} tasks failed` : job.state_text);
 
-/** @param {Job} job @param {number} task */
-export const failureBadge = (job, task) =>
-  job.failed_tasks.some(({first, last}) => first <= task && task <= last) && badge("failed");
+/**
+ * The job, or its selected task, as a command's argument.
+ * @param {Job} job
+ */
+export const target = (job) => parameter("task") ? `${job.job}.${parameter("task")}` : job.job;
+
+/** @param {string} id As in "12" or "12.3". */
+export const runLink = (id, text = id) => h("a.row-link", {href: `#/jobs/${id.replace(".", "?task=")}`}, text);
 
 /** @param {Job} job */
 export const userLink = (job) => h("a", {href: withQuery("#/jobs", {user: job.user})}, job.user_text || job.user);

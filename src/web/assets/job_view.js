@@ -1,15 +1,16 @@
 // One job: its state, log, resources, dependencies and files.
 import {Charts} from "./charts.js";
-import {badge, card, commands, facts, heading, loaded, note, placeholder, table, warning} from "./components.js";
+import {badge, card, commands, facts, heading, loaded, note, placeholder} from "./components.js";
 import {h} from "./dom.js";
-import {bytes, counted, date, duration} from "./format.js";
-import {gridTasks} from "./grid_tasks.js";
+import {date, duration} from "./format.js";
+import {filesCard} from "./job_files.js";
 import {
-  explanation, failureBadge, hasFailedTasks, isActive, jobBadge, placement, serviceStatus, taskBar, userLink,
+  explanation, hasFailedTasks, isActive, jobBadge, placement, serviceStatus, target, taskBar, userLink,
 } from "./job_parts.js";
 import {resourcesCard} from "./job_resources.js";
 import {LiveLog} from "./live_log.js";
 import {parameter, routeWith, setParameters, withQuery} from "./route.js";
+import {taskTable} from "./task_table.js";
 
 /** @typedef {import("./types.js").JobDetails} Job @typedef {import("./scope.js").Scope} Scope */
 
@@ -18,25 +19,24 @@ const MAX_POLLED_DEPENDENCIES = 10;
 const CONDITIONS = new Map([
   ["ok", "must succeed"], ["any", "must end"], ["fail", "must fail"], ["each", "must succeed, task by task"]]);
 
-/**
- * The job, or its selected task, as a command's argument.
- * @param {Job} job
- */
-const target = (job) => parameter("task") ? `${job.job}.${parameter("task")}` : job.job;
+/** @typedef {import("./types.js").Task} Task */
 
-/** @param {Job} job */
-function overview(job) {
-  const elapsed = job.elapsed_ms !== null && duration(job.elapsed_ms);
+const UNKNOWN_TASK = {where: [], outcome_text: null, started_ms: null, elapsed_ms: null};
+
+/** @param {Job} job @param {Task | typeof UNKNOWN_TASK | null} task Its facts replace those of the whole job. */
+function overview(job, task) {
+  const run = task ? {...job, ended_ms: null, ...task} : job;
+  const elapsed = run.elapsed_ms !== null && duration(run.elapsed_ms);
   return h("section.card", {}, h("pre", {}, job.command_text),
     h("div.columns", {},
       facts({
-        User: userLink(job), Where: placement(job), Requested: job.asked_text, Directory: job.folder,
-        Priority: job.priority || null, Checkpoint: job.checkpoint_text, Outcome: job.outcome_text,
-        Changes: job.changes_text,
+        User: userLink(job), Where: placement(run), Requested: job.asked_text, Directory: job.folder,
+        Priority: job.priority || null, Checkpoint: job.checkpoint_text, Outcome: run.outcome_text,
+        Commit: job.commit_text, Changes: job.changes_text,
       }),
       facts({
-        Submitted: date(job.submitted_ms), Started: job.started_ms && date(job.started_ms),
-        Ended: job.ended_ms && date(job.ended_ms), [job.started_ms ? "Run time" : "Wait time"]: elapsed,
+        Submitted: date(job.submitted_ms), Started: run.started_ms && date(run.started_ms),
+        Ended: run.ended_ms && date(run.ended_ms), [job.started_ms ? "Run time" : "Wait time"]: elapsed,
         "Time limit": job.time_limit_ms && duration(job.time_limit_ms),
       })),
     job.readable && commands(
@@ -45,16 +45,8 @@ function overview(job) {
       hasFailedTasks(job) ? ["rerun", "--failed", job.job] : [isActive(job) ? "cancel" : "rerun", job.job]));
 }
 
-/** @param {Scope} scope @param {Job} job @param {string} task */
-function taskParameters(scope, job, task) {
-  /** @type {{task: number, line: string?}?} */
-  const data = scope.poll(withQuery(`jobs/${job.job}/parameters`, {task}), 600000).data;
-  return data && h("p.toolbar", {}, `Task ${data.task} gets `, h("code", {}, `GPL_TASK_ID=${data.task}`),
-    data.line !== null && [" and the argument ", h("code", {}, data.line)]);
-}
-
-/** @param {Scope} scope @param {Job} job @param {string} task */
-function tasksCard(scope, job, task) {
+/** @param {Job} job @param {import("./dom.js").Content} rows */
+function tasksCard(job, rows) {
   const {succeeded, failed, cancelled, under_way: running, waiting} = job;
   return card("Tasks",
     h("div.heading", {}, `${succeeded + failed + cancelled} of ${job.tasks} ended`,
@@ -62,7 +54,7 @@ function tasksCard(scope, job, task) {
         .map(([state, count]) => count > 0 && badge(state, `${count} ${state}`)),
       h("span.muted.trailing", {}, job.rate_text)),
     taskBar(job),
-    job.kind === "array" && job.readable && (job.has_grid ? gridTasks : taskParameters)(scope, job, task),
+    rows,
     job.failed_tasks.length > 0 && h("p.toolbar", {}, "Failed:",
       job.failed_tasks.slice(0, MAX_FAILED_RANGES).map(({first, last}) =>
         h("a", {href: routeWith({task: first})}, first === last ? `task ${first}` : `tasks ${first}-${last}`)),
@@ -77,26 +69,6 @@ function dependenciesCard(scope, {after = []}) {
     return h("div.toolbar", {}, h("a", {href: `#/jobs/${job}`}, `Job ${job} `, other && other.name),
       h("span.muted", {}, CONDITIONS.get(how) || how), other && jobBadge(other));
   }));
-}
-
-/** @param {Scope} scope @param {Job} job */
-function filesCard(scope, job) {
-  const path = withQuery(`jobs/${job.job}/files`, {task: parameter("task")});
-  /** @param {import("./types.js").Files} data */
-  const show = (data) => [
-    data.problems.map((problem) => warning(problem)),
-    data.files.length === 0 ? data.problems.length === 0 && note("No output files.") : [
-      commands(["get", target(job)]),
-      table("files", ["Path", "Size"], data.files.map((file) => ({key: `${file.task} ${file.path}`, cells: [
-        [h("code", {}, file.path), job.tasks > 1 && h("span.muted", {}, ` (task ${file.task})`), " ",
-          Boolean(file.unavailable) && badge("lost", "unavailable")],
-        file.bytes !== null && bytes(file.bytes),
-      ]}))),
-      data.more > 0 && note(`${counted(data.more, "more file")} not listed.`),
-      data.kept_until_ms && note(`Kept until ${date(data.kept_until_ms)}.`),
-    ],
-  ];
-  return card("Files", loaded(scope.poll(path, isActive(job) ? 10000 : 60000), show));
 }
 
 /** @param {Job} job @param {string} task */
@@ -127,25 +99,41 @@ export function jobView(scope, id) {
     return parameter("task") || defaultTask;
   }
 
-  /** @param {Job} job @param {string} task */
-  function logCard(job, task) {
+  /** @param {Job} job @param {string} task @param {Task | undefined} row */
+  function logCard(job, task, row) {
     if (!log || log.task !== task) {
       if (log) log.stop();
       log = new LiveLog(job.job, task, scope.redraw);
     }
-    return log.card([taskField(job, task), task && failureBadge(job, Number(task))]);
+    return log.card([taskField(job, task), row && badge(row.category, row.state_text)], Boolean(row?.outcome_text));
   }
 
-  return () => loaded(scope.poll(`jobs/${id}`), (/** @type {Job} */ job) => [
-    heading(job.name ? `Job ${job.job}: ${job.name}` : `Job ${job.job}`, jobBadge(job),
-      job.readable && h("a.button.trailing", {href: `#/jobs/compare?jobs=${job.job}`}, "Compare")),
-    job.category === "waiting" ? card("Why it is waiting", explanation(scope, job)) : job.why && note(job.why),
-    overview(job),
-    job.service ? card("Service", serviceStatus(job.job, job.service)) :
-      (job.tasks > 1 || job.has_grid) && tasksCard(scope, job, selectedTask(job)),
-    dependenciesCard(scope, job),
-    job.readable ? logCard(job, selectedTask(job)) :
-      placeholder("No permission", note("Your key can list this job, but cannot read its log or files.")),
-    job.started_ms !== null && [resourcesCard(scope, charts, job), job.readable && filesCard(scope, job)],
-  ]);
+  /** @param {Job} job */
+  function show(job) {
+    const task = selectedTask(job);
+    const hasTasks = !job.service && (job.tasks > 1 || job.kind === "array");
+    /** @type {import("./resource.js").Resource<import("./types.js").Tasks>?} */
+    const tasks = hasTasks && job.readable ? scope.poll(withQuery(`jobs/${id}/tasks`, {task})) : null;
+    const row = tasks?.data?.tasks.find((each) => each.task === Number(task || job.task_range?.first));
+    const isOfTask = tasks !== null && parameter("task") !== "";
+    /** @type {{jobs: string}?} */
+    const sweep = job.readable && job.name ? scope.poll(`jobs/${id}/sweep`, 60000).data : null;
+    return [
+      heading(`Job ${isOfTask ? target(job) : id}${job.name ? `: ${job.name}` : ""}`,
+        isOfTask ? [row && badge(row.category, row.state_text), h("a", {href: `#/jobs/${id}`}, "All tasks")] :
+          jobBadge(job),
+        job.readable &&
+          h("a.button.trailing", {href: withQuery("#/jobs/compare", {jobs: sweep?.jobs || id})}, "Compare")),
+      job.category === "waiting" ? card("Why it is waiting", explanation(scope, job)) : job.why && note(job.why),
+      overview(job, isOfTask ? row || UNKNOWN_TASK : null),
+      job.service && card("Service", serviceStatus(job.job, job.service)),
+      hasTasks && tasksCard(job, tasks && taskTable(tasks)),
+      dependenciesCard(scope, job),
+      job.readable ? logCard(job, task, row) :
+        placeholder("No permission", note("Your key can list this job, but cannot read its log or files.")),
+      job.started_ms !== null && [resourcesCard(scope, charts, job), job.readable && filesCard(scope, job)],
+    ];
+  }
+
+  return () => loaded(scope.poll(`jobs/${id}`), show);
 }

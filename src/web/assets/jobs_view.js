@@ -1,5 +1,5 @@
 // The queue, and the search of all jobs.
-import {choice, commands, heading, loaded, note, placeholder, searchField, table} from "./components.js";
+import {badge, choice, commands, heading, loaded, note, placeholder, searchField, table} from "./components.js";
 import {h} from "./dom.js";
 import {counted, duration} from "./format.js";
 import {explanation, jobBadge, placement, taskBar, userLink} from "./job_parts.js";
@@ -10,6 +10,9 @@ import {parameter, routeWith, withQuery} from "./route.js";
 /** @type {[string, string][]} */
 const STATES = [["active", "Queue"], ["running", "Running"], ["waiting", "Waiting"], ["succeeded", "Succeeded"],
   ["failed", "Failed"], ["cancelled", "Cancelled"], ["any", "All"]];
+
+/** A listing does not report whether a job can ever start, so this many queued jobs are explained. */
+const MAX_CHECKED_JOBS = 20;
 
 /** @param {Jobs} page */
 function pager(page) {
@@ -38,8 +41,8 @@ export function jobsView(scope) {
    */
   const expanded = new Set();
 
-  /** @param {Job} job */
-  function reason(job) {
+  /** @param {Job} job @param {Job[]} all */
+  function reason(job, all) {
     if (job.category !== "waiting") return job.why && note(job.why);
     /** @param {Event} event */
     const ontoggle = ({target}) => {
@@ -48,14 +51,19 @@ export function jobsView(scope) {
       scope.redraw();
     };
     const open = expanded.has(job.job);
-    return h("details", {open, ontoggle}, h("summary", {}, job.why || "Why is it waiting?"),
+    const isChecked = all.filter(({state}) => state === "queued").slice(0, MAX_CHECKED_JOBS).includes(job);
+    /** @type {import("./types.js").Explanation?} */
+    const checked = isChecked ? scope.poll(`jobs/${job.job}/explanation`, 20000, `verdict ${job.job}`).data : null;
+    return h("details", {open, ontoggle},
+      h("summary", {}, job.why || "Why is it waiting?", " ",
+        checked?.verdict === "never" && badge("failed", "no machine can run it")),
       open && explanation(scope, job));
   }
 
-  /** @param {Job} job */
-  const row = (job) => ({key: job.job, cells: [
+  /** @param {Job} job @param {number} _ @param {Job[]} all */
+  const row = (job, _, all) => ({key: job.job, cells: [
     [h("a.row-link.clipped", {href: `#/jobs/${job.job}`}, `${job.job} ${job.name || job.command_text}`),
-      job.name && h("code.muted.clipped", {}, job.command_text), reason(job)],
+      job.name && h("code.muted.clipped", {}, job.command_text), reason(job, all)],
     [jobBadge(job), job.tasks > 1 && !job.service && taskBar(job)],
     job.elapsed_ms !== null && duration(job.elapsed_ms),
     placement(job),
@@ -69,8 +77,9 @@ export function jobsView(scope) {
     const isQueue = state === "active" && !isFiltered;
     return h("div.stack", {},
       heading("Jobs", h("span.muted.trailing", {}, isQueue ? "Running jobs, then the queue in order" : "Newest first")),
-      h("div.toolbar", {}, searchField("Search by number, name or command", "q"), searchField("User", "user"),
-        choice("State", "state", STATES, state), h("a.button", {href: "#/jobs/compare"}, "Compare")),
+      h("div.toolbar", {}, searchField("Search by number, name, command, directory or value", "q"),
+        searchField("User", "user"), choice("State", "state", STATES, state),
+        h("a.button", {href: "#/jobs/compare"}, "Compare")),
       loaded(scope.poll(isQueue ? "queue" : withQuery("jobs", {state, ...filter})), (/** @type {Jobs} */ page) => [
         page.jobs.length === 0 ? noJobs(isQueue) :
           h("section.card", {}, table("jobs", ["Job", "State", "Time", "Where", "User"], page.jobs.map(row))),

@@ -72,12 +72,12 @@ export class LiveLog {
     this.redraw();
   }
 
-  /** @param {import("./dom.js").Content} controls Shown next to the title. */
-  card(controls) {
+  /** @param {import("./dom.js").Content} controls Shown next to the title. @param {boolean} hasTaskEnded */
+  card(controls, hasTaskEnded) {
     const {data, error} = this.resource;
     const problem = error ? error.message : data && data.problem;
     const isEmpty = this.buffer.lines.length === 0;
-    const hasEnded = data !== null && data.ended;
+    const hasEnded = hasTaskEnded || (data !== null && data.ended);
     return h("section.card", {},
       h("div.heading", {}, h("h2", {}, "Log"), controls,
         h("span.muted.trailing", {}, !hasEnded && !error && (this.isFollowing ? "Following" : "Paused")),

@@ -40,6 +40,8 @@ const tokenView = () => () => placeholder(
 /** @type {{key: string, scope: Scope}?} */
 let current = null;
 let isDrawScheduled = false;
+/** Where the user had scrolled to when they left this view. It is restored once the view has loaded. */
+let savedScroll = 0;
 
 /** Opens the route's view, unless it is already open. */
 function currentScope() {
@@ -51,6 +53,7 @@ function currentScope() {
     render(byId("view"));
     byId("view").focus({preventScroll: true});
     scrollTo(0, 0);
+    savedScroll = history.state?.scrollY || 0;
   }
   const [, view] = ROUTES.find(([pattern]) => pattern.test(key)) || [null, isUnauthorized() ? tokenView : notFoundView];
   current = {key, scope: new Scope(view, path.slice(1), redraw)};
@@ -67,6 +70,10 @@ function draw() {
   render(byId("banner"), message && h(`p.notice.${tone}`, {}, message));
   byId("view").classList.toggle("stale", Boolean(cluster.error && cluster.data));
   currentScope().draw(byId("view"));
+  if (savedScroll && !document.querySelector("[aria-busy]")) {
+    scrollTo(0, savedScroll);
+    savedScroll = 0;
+  }
   const title = document.querySelector("h1");
   document.title = title ? `${title.textContent} · gpl` : "gpl";
 }
@@ -81,6 +88,7 @@ installTheme();
 installKeyboard();
 byId("theme").onclick = toggleTheme;
 addEventListener("themechange", redraw);
+addEventListener("click", () => history.replaceState({scrollY}, ""), {capture: true});
 addEventListener("hashchange", () => {
   if (adoptToken()) cluster.start("cluster");
   redraw();

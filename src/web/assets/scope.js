@@ -24,11 +24,11 @@ export class Scope {
 
   /**
    * @template T
-   * @param {string} path Paths that differ only in their query share a resource.
+   * @param {string} path
+   * @param {string} endpoint Identifies the resource. By default, paths that differ only in their query share one.
    * @returns {Resource<T>}
    */
-  poll(path, intervalMs = REFRESH_MS) {
-    const [endpoint] = path.split("?");
+  poll(path, intervalMs = REFRESH_MS, endpoint = path.split("?")[0]) {
     const resource = this.resources.get(endpoint) || new Resource();
     this.resources.set(endpoint, resource);
     this.used.add(endpoint);

@@ -33,14 +33,18 @@
  *   submitted_ms: number, started_ms: number?, ended_ms: number?, outcome_text: string?, rate_text: string?,
  *   kept_text: string?, checkpoint_text: string?, tasks: number, waiting: number, under_way: number,
  *   succeeded: number, failed: number, cancelled: number, failed_tasks: TaskRange[], service: Service?}} Job
- * @typedef {Job & {readable: boolean, has_grid: boolean, changes_text: string?,
+ * @typedef {Job & {readable: boolean, commit_text: string?, changes_text: string?,
  *   kind: string?, task_range: TaskRange?, asked_text: string?, folder?: string?,
  *   priority?: number, time_limit_ms?: number?, after?: {job: number, how: string}[]}} JobDetails
  * @typedef {{jobs: Job[], next_before?: number?, more?: number}} Jobs
- * @typedef {{headline: string, nearest: string?,
+ * @typedef {{task: number, values: [string, string][], category: string, state_text: string, outcome_text: string?,
+ *   where: string[], started_ms: number?, elapsed_ms: number?, problem: string?}} Task
+ * @typedef {{tasks: Task[], previous: number?, next: number?}} Tasks
+ * @typedef {{headline: string, verdict: string, nearest: string?,
  *   peers: {peer: string, fits: string, reasons: {text: string}[]}[]}} Explanation
- * @typedef {{files: {task: number, path: string, bytes: number?, unavailable: unknown}[], more: number,
- *   kept_until_ms: number?, problems: string[]}} Files
+ * @typedef {{task: number, writer: string, path: string, bytes: number?, modified_ms: number?,
+ *   unavailable: unknown}} File
+ * @typedef {{files: File[], more: number, kept_until_ms: number?, problems: string[]}} Files
  * @typedef {{attempt: number, stream: string, skipped_bytes: number, text: string}} LogChunk
  * @typedef {{chunks: LogChunk[], cursor: string, ended: boolean, problem: string?}} Log
  */
