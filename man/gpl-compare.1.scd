@@ -23,13 +23,15 @@ and plots the metrics.
 # OPTIONS
 
 *--metrics* _FILE_
-	Add columns from this output file of each run, even if it is still running. See
-	METRICS.
+	Add columns from this output file of each run, even if it is still running. *stdout*
+	reads the log instead, and *./stdout* a file of that name. Without this option, gpl finds
+	the file if it prints a table to a terminal, or if *--sort* names a metric. See METRICS.
 
 *--sort* _COLUMN_
-	Sort by this column, lowest first. Numbers precede text. NaN and missing values come
-	last in both directions, and equal rows keep the order of their numbers. Failed and
-	running runs are sorted by the values that they have.
+	Sort by this column, lowest first. _METRIC_*.min* and _METRIC_*.max* add a column with
+	the lowest or highest value of a series. Numbers precede text. Diverged runs, NaN and
+	missing values come last in both directions, and equal rows keep the order of their
+	numbers. Failed and running runs are sorted by the values that they have.
 
 *--reverse*
 	Sort highest first.
@@ -76,7 +78,7 @@ _metrics_ follow, including those that do not differ. The _details_ come last:
 
 *command*, *arg.*_NAME_
 	The command, split at each option and each _NAME_=_VALUE_. An option without a value
-	shows *yes*.
+	shows *yes*. Hydra's *+*_NAME_=_VALUE_ counts too, and its last value wins.
 
 *commit*, *source*
 	The git commit, with *+edits* if tracked files were modified, and the hash of the
@@ -95,6 +97,9 @@ _metrics_ follow, including those that do not differ. The _details_ come last:
 *gpu*, *driver*, *worker_environment*, *worker_frameworks*
 	The machine of the latest attempt, as it was then.
 
+*diverged*
+	The metric that shows that the run has diverged. Omitted if no run has.
+
 *outcome*
 	Omitted if several runs have all succeeded.
 
@@ -111,20 +116,22 @@ a missing or empty value. *--json* and *--csv* do not.
 
 On a terminal, numbers are aligned at the decimal point, and NaN, infinite values and failed
 runs are red. Metrics that are JSON arrays are omitted. If the table is too wide, so are the
-columns that are equal in all runs, and the others continue in blocks below. The job, the
+columns that are equal in all runs, and then a trainer's speeds and settings, such as
+*eval_runtime* and *max_steps*. The others continue in blocks below. The job, the
 values, the sort column and the outcome then come first. A line counts the omitted columns,
 and *--all-columns* shows them. Output to a pipe has every column, and one line for each run.
 
 # METRICS
 
-_FILE_ is relative to the job's directory. It may be a pattern as in *--out*, which must
-match one file of each run. gpl reads the version that *gpl get* would download. A
-submitted file that the job has not changed does not count. If *--out* names the file, its
-second copy is read when the worker is gone.
+_FILE_ is relative to the job's directory, and may be a pattern as in *--out*. gpl reads the
+version that *gpl get* would download. A submitted file that the job has not changed does not
+count. If *--out* names the file, its second copy is read when the worker is gone.
 
-If no run has metrics, *gpl compare* names up to five files that have some. It searches the
-first tasks of up to three jobs, for event files and for names that end in *.json*, *.jsonl*,
-*.ndjson*, *.csv* or *.tsv*. *--quiet* turns that off.
+To find a file, gpl searches up to 16 jobs or 3,750 tasks for event files, and for names that
+end in *.json*, *.jsonl*, *.ndjson*, *.csv* or *.tsv*. If none has numbers, it tries the log.
+It prints the pattern that it uses. In a pipe, it only suggests up to five patterns.
+
+## Formats
 
 A file is a set of series, and the table shows the last value of each. The content determines
 the format. TABLES in *gpl*(1) lists the dialects of CSV and JSON.
@@ -133,6 +140,7 @@ Records
 	CSV with a header, JSON Lines, a JSON array of objects, or one object. Each column is a
 	series, and nested keys are joined by dots. Records may have different metrics, as
 	Lightning's do. A warning says if a value is from an earlier step than the last.
+	Beside a step or an epoch, a column *split* adds series such as *val/loss*.
 
 Long form
 	A column *value*, and one named *metric*, *name*, *key*, *tag* or *variable*. Each name
@@ -145,13 +153,17 @@ Histories
 	*loss.last*, which *--sort loss* selects too. So does an object with numbered keys, as
 	pandas writes it. An array of objects adds a column
 	_ARRAY_._KEY_ for each key. For *log_history* in Hugging Face's _trainer_state.json_, the
-	column is just _KEY_, such as *eval_loss*.
+	column is just _KEY_, such as *eval_loss*, and the Trainer's internal state is omitted.
 
 TensorBoard
-	The floating-point scalars of an event file. _FILE_ may match up to 16 files with
-	*tfevents* in their names, and the newest value wins. If they are in several
-	directories, each metric starts with its directory, as in *validation/epoch_loss*.
-	Names with digits, such as *version_1*, are left out of that prefix.
+	The floating-point scalars of an event file.
+
+Log
+	The named numbers in stdout, and those that only stderr has. They may be written as
+	*loss=0.3*, *loss: 0.3* or a Python dictionary. *loss 0.3* counts for a loss, an accuracy,
+	or on a line with a step or an epoch. Names have up to three words, in lower case and joined
+	by *\_*. A word such as *train* or *val* is a prefix for the rest of its line. So
+	"step 100: train loss 2.59, val loss 2.60" gives *step*, *train_loss* and *val_loss*.
 
 pandas writes NaN as an empty cell or as null. A series therefore has no last value if it
 ends with more empty cells than its last two intervals had. Two kinds of rows do not count:
@@ -161,6 +173,31 @@ spreadsheet's file with semicolons and CRLF.
 
 An incomplete last record is skipped. A CSV row without a line end counts only if the run has
 succeeded, and causes a warning. YAML, space-separated columns and other formats are refused.
+
+## Axes
+
+Each series has its own x axis: the first of *global_step*, *step* or *iter*, *epoch* and
+*batch* that its rows have, in any case. A column that restarts with each epoch does not
+count. Several values of one epoch are spread over it. Without such a column, the axis is
+*index*, which counts the values.
+
+If the axis goes back, the run has resumed from a checkpoint. As in TensorBoard, the new values
+replace the earlier ones from that step on, also for *.min* and *.max*.
+
+## Several files
+
+A pattern may match several event files, or several files of one name. Directories such as
+*version_1* and *checkpoint-500*, and times in names, do not distinguish them: they are joined
+in the order of writing. Of several _trainer_state.json_, the newest counts. Any other
+directory in which the files differ becomes a prefix, as in *validation/epoch_loss* and
+*fold0/acc*. The files and logs of earlier attempts count if the job has *--checkpoint*.
+
+## Divergence
+
+A run has diverged if a loss, or the metric to sort by, ends with NaN or infinity. A loss is a
+metric with *loss*, *mse*, *nll* or *perplexity* in its name. A series that ends with empty
+cells, or that was never finite, counts only if another run has a finite value. Hugging Face's
+Trainer logs a NaN loss as 0, so that counts beside a *grad_norm* of NaN.
 
 # JSON
 
@@ -179,6 +216,9 @@ The object has *schema* (1), *total* (the number of runs before *--limit*), *pro
 	(in seconds) are numbers. Everything else is a string, including "NaN", "Infinity"
 	and "-Infinity".
 
+*diverged*
+	Whether the run has diverged.
+
 *problem*
 	Why the metrics are incomplete, or null.
 
@@ -193,7 +233,7 @@ The object has *schema* (1), *total* (the number of runs before *--limit*), *pro
 
 	- A metrics file is unreachable, deleted, damaged or malformed.
 	- A run has succeeded without a record, or without the metric to sort by.
-	- That metric is text in some run, or no run has a number for it.
+	- That metric is text in some run, or only diverged runs have a number for it.
 
 *2*
 	Usage error.
@@ -204,22 +244,24 @@ The object has *schema* (1), *total* (the number of runs before *--limit*), *pro
 - _FILE_ has at most 1024 bytes, and must not name a symbolic link.
 - The last values have at most 32 KiB of names and values. A value is cut after 200 bytes.
 - A file over 16 MiB must be UTF-8 with one record on each line.
-- The files of up to 250 runs on one machine share 64 MiB of parsing. Of a larger file with
-  one record on each line, gpl searches only the end, and warns. Curves are sampled above
-  8 MiB.
+- A pattern matches at most 1,000 files of a run. A run has at most 256 curves.
+- Of a file or log over 256 MiB, gpl reads 64 MiB, and warns that the best values are unknown.
+  After four seconds, the remaining files of up to 250 runs share those 64 MiB. A worker
+  remembers the values of finished runs, so repeating the command reads more.
 - In a file over 8 KiB, up to 100 invalid lines are skipped, with a warning. A metric that
   such a line names needs a later value. With more, or with over 4,096 keys, only the last
   lines are read. An invalid line in the first or the last 2 KiB is an error.
 - The long form, histories and event files add at most 2,048 series. An event file has at
   most 20 million events.
 - A CSV file must not change its header. gpl scans all of it for that.
-- Jobs with *--no-stage* have no metrics, because gpl does not store their files.
+- Jobs with *--no-stage* have only the metrics of their log, because gpl does not store their files.
 - Every peer that holds a metrics file has 12 seconds to respond.
 
 # EXAMPLES
 
 ```
-gpl compare last --metrics metrics.json --sort loss --limit 1
+gpl compare sweep --sort val_loss.min --limit 1
+gpl compare last --metrics stdout
 gpl compare 12-15 --metrics 'logs/*/metrics.csv' --csv > runs.csv
 gpl compare last --metrics '**/*tfevents*' --sort val/accuracy --reverse
 gpl compare 12 15 --diff
