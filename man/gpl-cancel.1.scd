@@ -23,7 +23,8 @@ attached *gpl run* show who cancelled another person's job.
 
 _JOB_ is a job number, a list such as *1-3,8*, a job name, *last*, or *all* for your jobs
 that have not ended. See JOBS in *gpl*(1). _JOB_._TASK_ and _JOB_._FIRST-LAST_ select
-tasks of an array, as in *14.17* and *14.100-199*.
+tasks of an array, as in *14.17* and *14.100-199*. In a grid, that does not fail the job; see
+SWEEPS in *gpl*(1).
 
 The name of a service cancels all its versions, without waiting for open connections. A
 job number cancels one version. Cancelling one replica, as in *12.0*, restarts it, and

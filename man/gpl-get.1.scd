@@ -44,7 +44,8 @@ The first argument that is not a _JOB_ starts the patterns, so write *./12* for 
 named 12. _PATTERN_ is a glob, as for *--out* in *gpl-run*(1). By default all files are
 downloaded.
 
-With several jobs, each job's files go into a subdirectory named after its number. If
+With several jobs, each job's files go into a subdirectory named after its number. The jobs of a
+sweep's name share one directory, and *--follow* includes those that join it; see SWEEPS in *gpl*(1). If
 several tasks of an array created the same path with different content, one version is
 downloaded and the other tasks are reported. *--per-task* downloads all versions.
 The same applies to the nodes of one task.

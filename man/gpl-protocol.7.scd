@@ -1382,8 +1382,9 @@ encoded like a message. The field _at_ is the time at which the command was crea
 	_took_ their total duration on the peer's clock. _Delay_ is the time from the end of the
 	last one to _at_, if the peer was down or cut off meanwhile. That time is not charged.
 
-*5 cancel* (job, tasks?, at, by+, kills+)
+*5 cancel* (job, tasks?, at, by+, kills+, prunes+)
 	As cancel job. Here and below, the actor _by_ is recorded in the job oversight.
+	The peer sets _prunes_ if the owner has named tasks of a grid.
 
 *6 hold* (job, at, by+, locks+)
 	As hold job. With _locks_, _by_ must be an administrator, and only one can release the job.
@@ -1841,7 +1842,7 @@ max failures?, has lines, priority, after..., held, allow pending, checkpoint?,
 submitted by+, services...+, notify+, notifies+, preemptible+, assigns ahead+,
 parent+, gpu idle limit?+,
 builds for+, parent task+,
-line use+, continues+, caller site+)
+line use+, continues+, caller site+, sweep+)
 	_Tree_ is the ID of a committed tree, or "". On loss: wait, retry, fail,
 	restart+. _Has
 	lines_ means that _.gpl/lines_ in the tree has one line for each task. See
@@ -1854,6 +1855,7 @@ line use+, continues+, caller site+)
 	parent, if it arrives with the _submitted by_ @PEER and the parent is assigned to PEER.
 	_Line use_ is argument, file or chunk. _Continues_ is the array of which the job repeats
 	some tasks. _Caller site_ is none, home or remote, and the admitting peer sets it.
+	_Sweep_ is the first job of the sweep that the job continues, or 0.
 
 *job spec* (command..., name, env..., stage..., staging, folder, outputs..., pass stdin,
 secrets..., time limit?, calls?, terminal?, data..., inputs...+, umask?+,
@@ -2209,9 +2211,10 @@ is ephemeral+)
 	_Signal_ is the signal that killed the process, or 0 if it exited by itself when
 	asked to.
 
-*cancelled* (signal, requeue+)
+*cancelled* (signal, requeue+, is pruned+)
 	_Signal_ is as in timed out. _Requeue_ is the attempt's own request: none, requeue, or
-	requeue and hold.
+	requeue and hold. Only the state sets _is pruned_: for the tasks of a cancel with _prunes_, and
+	for their counterparts under an each dependency.
 
 *failed to start* (errno, exit, message, needs build+, lacks program+, lends gpu+)
 	_Errno_ is 0 if the cause was not a system error.
@@ -2224,7 +2227,7 @@ started at?, ended at?, tasks, waiting, running, succeeded, failed, outcome?, wh
 why, position, kept files, kept bytes, kept until?, left out bytes, client gone,
 description?, failed tasks..., cancelled, checkpoint, is own, user+, copies?+,
 has no rows+, service?+, failing places...+,
-build+, folder+, is call+, record?+, save failure+, oversight?+)
+build+, folder+, is call+, record?+, save failure+, oversight?+, sweep+, pruned+)
 	_Folder_ is "" for a client that may not read the description.
 	_Position_ in the queue starts at 1. It is 0 for a job that is not queued or is
 	behind the first 10,000. _Left out bytes_ counts dropped output. _Description_ is

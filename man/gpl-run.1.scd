@@ -645,6 +645,12 @@ compared. A file does not count if it was downloaded on this machine from a task
 succeeded, or if it matches the *--out* of several tasks. No task gets these files, but *--data* _JOB_:_PATH_ includes them, except for a grid.
 The remaining tasks keep their numbers, unless that needs
 more than 1,000 gaps. If none remains, *gpl* submits no job and exits with 0.
+The job continues your newest sweep of its name; see SWEEPS in *gpl*(1). *--no-stage* is refused.
+
+In a grid, a task is skipped if a directory has the whole results of exactly its values, whatever
+the number in its name. They must be from the same sweep, or from the same command and *--env* under
+no other name. An unnamed job continues the unnamed sweep whose results are here. A directory that
+*gpl* did not download here counts only if its name spells out all values.
 
 # GRIDS
 
@@ -719,6 +725,10 @@ whose name the task has in *GPL_TASK_NAME*. Patterns match the paths inside it. 
 number makes the name unique. Special characters become hyphens, a value keeps its last 32
 characters, and parameters beyond 120 characters are left out. With *--no-stage*, all tasks
 write to the same directory, and must choose different file names themselves.
+
+A point that is downloaded again keeps its local directory, even if its task number has changed. If
+the name belongs to another point or sweep, it gets a suffix with the job's name or number, as in
+*0_seed=1@sgd*. An unnamed job replaces the results of an unnamed one with the same command and *--env*.
 
 *--data* _JOB_:_PATH_=_NAME_ stages the files of a grid's tasks as
 _NAME_/_DIRECTORY_/_PATH_. With _JOB_._TASK_, it stages that task's _PATH_ as _NAME_.

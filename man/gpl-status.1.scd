@@ -178,6 +178,9 @@ failed attempt follow: 3 below the table, or 10 with _JOB_.
 
 ## Resource use
 
+For arrays, grids and sweeps, a table follows the details, with the state, machine, values and
+latest line of output of the first 1,000 selected tasks. See SWEEPS in *gpl*(1).
+
 With _JOB_, the job's average CPU and GPU use and its peak memory are shown beside its
 reservation, during and after the run. A warning names each GPU that it holds without using
 it. Averages and peaks cover all attempts, and describe one task, node or replica.
@@ -348,6 +351,9 @@ has the list *jobs*. Otherwise it has these keys:
 *exit_status*
 	The exit code of *gpl run* for this job.
 
+*sweep*
+	The first job of the job's sweep, which may be the job itself.
+
 *tasks*, *waiting*, *under_way*, *succeeded*, *failed*, *cancelled*
 	The number of tasks, in total and in each state. A service counts as one task.
 
@@ -393,7 +399,9 @@ With _JOB_, a job also has *asked* (as in *gpl run --explain*), *folder*, *no_st
 about, or null), *services* (the names given to
 *--service*), and *after*, a list of objects with *job* and *how* (ok, any, fail or each).
 *grid* is null, or has *parameters*, *tasks* and *truncated*. Its *tasks* are the first
-10,000 selected ones, each with *task*, *values* and *directory*.
+10,000 selected ones, each with *task*, *values* and *directory*. *task_rows* has the rows of
+the table of tasks, each with *task*, *state* (waiting, running or ended), *outcome*, *machine* and
+*latest_line*.
 *command_truncated* is true if *command* is only the
 beginning of a command of about 64 KiB or more. The rest is among the job's input files,
 which may be deleted, unreachable or another user's.

@@ -89,6 +89,27 @@ TEST_CASE("with :each a task follows its counterpart alone") {
   CHECK(exit_status(cluster.outcome(job2, TaskId{3})) == 125);
 }
 
+TEST_CASE("a pruned task fails its dependents only if no other task succeeds") {
+  for (const bool prunes_all : {false, true}) {
+    NewCluster cluster;
+    cluster.add(array_of(2));
+    cluster.add(after(array_of(2), {{job1, After::each}}));
+    cluster.add(after(one_task(), {{job1, After::ok}}));
+    const command::Cancel prune{
+        job1, TaskRange{TaskId{prunes_all ? 0U : 1U}, TaskId{1}}, {}, {}, false, true};
+    cluster.fine(prune);
+    cluster.restore();
+    CHECK(is_pruned(cluster.outcome(job1, TaskId{1})));
+    CHECK(is_pruned(cluster.outcome(job2, TaskId{1})));
+    if (!prunes_all) {
+      cluster.end_task(job1, 0, 0);
+      cluster.end_task(job2, 0, 0);
+    }
+    CHECK(cluster.job(job2).has_failed() == prunes_all);
+    CHECK(cluster.ready(job3).empty() == prunes_all);
+  }
+}
+
 TEST_CASE(":each needs an array") {
   NewCluster cluster;
   cluster.add(array_of(2));
