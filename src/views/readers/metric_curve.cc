@@ -75,7 +75,8 @@ void spread_epochs(std::vector<CurvePoint>& curve, std::vector<double> indices) 
 }  // namespace
 
 std::optional<AxisKind> axis_kind_of(std::string_view column) {
-  const std::string name = to_lower(column);
+  std::string name = to_lower(column);
+  std::ranges::replace(name, ' ', '_');
   if (has_word("global_step global_steps total_steps _step train/global_step trainer/global_step",
                name))
     return AxisKind::global_step;

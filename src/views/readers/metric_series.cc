@@ -127,6 +127,9 @@ MetricSeries::Earlier MetricSeries::add_value(std::size_t number, std::string_vi
 void MetricSeries::add_point(std::size_t number, std::string_view text) {
   Metric& metric = metrics_[number];
   const std::optional<double> y = metric.has_curve ? table_number(text) : std::nullopt;
+  const auto may_be_digit = [](char c) { return is_digit(c) || static_cast<signed char>(c) < 0; };
+  if (!y && metric.has_curve && std::ranges::any_of(text, may_be_digit))
+    metric.unreadable = shortened_metric(std::string(text.substr(0, max_metric_text_bytes + 1)));
   if (!y) return;
   const std::size_t max_points =
       std::clamp<std::size_t>((std::size_t{1} << 20U) / metrics_.size(), 512, 1U << 16U);
@@ -143,6 +146,7 @@ wire::MetricValue MetricSeries::value_of(const Metric& metric) const {
   std::optional<AxisKind> kind;
   set_curve(value, make_curve(metric.points, kind));
   set_extremes(value);
+  if (!metric.unreadable.empty()) value.min = value.max = metric.unreadable;
   value.axis =
       kind ? name_of(metric.axes[static_cast<std::size_t>(*kind)]) : std::string(index_axis);
   return value;

@@ -60,7 +60,8 @@ class MetricSeries {
     std::vector<LoggedPoint> points = {};
     std::array<std::size_t, axis_kind_count> axes = {};  ///< the metrics behind their positions
     std::string text = {};
-    std::size_t row = 0;                           ///< of `text`, from 1; 0: there is none
+    std::string unreadable = {};  ///< a value such as tensor(0.5), which may be an extreme
+    std::size_t row = 0;          ///< of `text`, from 1; 0: there is none
     std::shared_ptr<const ColumnSet> filled = {};  ///< the cells of that row
     std::size_t gap = 0;                           ///< empty cells since then that may be NaN
     std::size_t last_gap = 0;

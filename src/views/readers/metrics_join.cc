@@ -1,6 +1,7 @@
 // Joins the metrics files of one run.
 #include <algorithm>
 #include <map>
+#include <ranges>
 #include <utility>
 
 #include "gpl/core/text.h"
@@ -46,10 +47,14 @@ std::string_view file_name_in(std::string_view path) { return path.substr(path.r
 
 /// Continues `series` with the values of a later file.
 void append_series(wire::MetricValue& series, wire::MetricValue later) {
-  const auto number = [](const std::string& text) { return table_number(text).value_or(0); };
-  if (!series.axis.empty() && !later.axis.empty() && !series.min.empty()) {
-    if (later.min.empty() || number(series.min) < number(later.min)) later.min = series.min;
-    if (later.max.empty() || number(series.max) > number(later.max)) later.max = series.max;
+  // An extreme that is not a number stays, so that sorting reports it.
+  const auto is_beyond = [](const std::string& one, const std::string& other, double sign) {
+    return other.empty() || sign * table_number(one).value_or(sign * HUGE_VAL) >
+                                sign * table_number(other).value_or(sign * HUGE_VAL);
+  };
+  if (!series.min.empty() && !later.axis.empty()) {
+    if (is_beyond(series.min, later.min, -1)) later.min = series.min;
+    if (is_beyond(series.max, later.max, 1)) later.max = series.max;
   }
   if (series.axis.empty()) later.min = later.max = later.axis = "";
   if (series.axis == later.axis) {
@@ -116,7 +121,7 @@ void trim_metrics(std::vector<wire::TaskMetrics>& files, std::uint32_t points) {
       if (is_new || curve.back().x < start) continue;
       std::erase_if(curve, [&](const CurvePoint& point) { return point.x >= start; });
       set_curve(value, curve);
-      if (!value.min.empty()) set_extremes(value);
+      if (table_number(value.min)) set_extremes(value);
     }
     sample_series(file->values, std::max(points, 1U));
   }
@@ -141,7 +146,9 @@ wire::TaskMetrics join_metrics(std::vector<wire::TaskMetrics> files, std::uint32
   run.note.clear();
   std::map<std::string, std::size_t> positions;
   for (std::size_t i = 0; i < files.size(); ++i) {
-    if (!files[i].note.empty()) run.note = files[i].note;
+    if (!files[i].note.empty() &&
+        !std::ranges::contains(directories | std::views::drop(i + 1), directories[i]))
+      run.note = files[i].note;
     for (wire::MetricValue& value : files[i].values) {
       const bool is_step = value.name == "step";
       if (!is_step) value.name.insert(0, directories[i].substr(common.size()));
