@@ -14,14 +14,14 @@ from cluster import Cluster, Node  # noqa: E402
 TASK = """echo '{"step": 1000000, "loss": '$0'}' > metrics.json; cat history metrics.json > log.jsonl"""
 
 
-def median_seconds(node: Node, job: int, tasks: int, options: list[str]) -> float:
+def measure_ms(node: Node, job: int, tasks: int, options: list[str]) -> list[float]:
     times = []
-    for _ in range(5):
+    for _ in range(6):
         start = time.perf_counter()
         done = node("compare", job, *options, stderr=None, check=True)
-        times.append(time.perf_counter() - start)
+        times.append((time.perf_counter() - start) * 1000)
         assert done.stdout.count(b"\n") == tasks + 1
-    return statistics.median(times)
+    return times
 
 
 def main() -> None:
@@ -38,8 +38,9 @@ def main() -> None:
             job = node.submit("--grid", f"seed=1:{tasks}", "--", "sh", "-c", TASK, "{seed}")
             node("wait", job, timeout=1800, check=True)
             for file in "", "metrics.json", "log.jsonl":
-                seconds = median_seconds(node, job, tasks, ["--metrics", file, "--sort", "loss"] if file else [])
-                print(f"{tasks:6} tasks, {file or 'no metrics':12} {seconds * 1000:7.0f} ms", flush=True)
+                first, *later = measure_ms(node, job, tasks, ["--metrics", file, "--sort", "loss"] if file else [])
+                print(f"{tasks:6} tasks, {file or 'no metrics':12} first {first:7.0f} ms, "
+                      f"then {statistics.median(later):7.0f} ms", flush=True)
 
 
 if __name__ == "__main__":

@@ -147,6 +147,11 @@ class TestInOneCluster:
         assert [each["env.SORT_KEY"] for each in details] == ["(hidden 1)", "(hidden 2)", "(hidden 1)"]
         assert "env.TOKEN" not in details[0]
 
+    def test_hydras_overrides_are_separate_arguments(self, node):
+        jobs = [finish(node, "--", "true", "epochs=1", f"+a.b={n}", f"++c/d={n}", f"epochs={n}") for n in (4, 6)]
+        details = compare(node, *jobs)["runs"][1]["details"]
+        assert [details[f"arg.{name}"] for name in ("epochs", "a.b", "c/d")] == ["6"] * 3
+
     def test_only_differences_are_columns(self, node):
         work = node.place.work
         git = make_git(work)
@@ -320,8 +325,9 @@ class TestInOneCluster:
         printed = node("compare", job, *BY_LOSS, text=True).stdout.splitlines()
         assert [["job", *table["columns"]], *([row["id"], *row["cells"]] for row in table["rows"])] == [
             line.split(maxsplit=3) for line in printed]
-        steps = [dict(record)["step"] for record in long["records"]]
-        assert (len(steps), steps[-1], len(short["records"])) == (200, rows - 1, 3) and steps == sorted(steps)
+        steps = [x for x, _ in long["series"][0]["points"]]
+        assert (len(steps), steps[0], steps[-1], len(short["series"][0]["points"])) == (200, 0, rows - 1, 3)
+        assert steps == sorted(steps)
 
     @pytest.mark.parametrize("role", ["user", "observer"])
     def test_another_member_cannot_compare_a_job(self, lab, node, role):

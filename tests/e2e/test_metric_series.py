@@ -1,5 +1,6 @@
 """The formats of metrics files, and how gpl compare finds them."""
 import json
+import os
 import pathlib
 import struct
 import tempfile
@@ -30,6 +31,23 @@ def event(step, tag, number, as_tensor=False):
     value = field(8, b"\x08\x01" + field(2, b"") + field(4, packed)) if as_tensor else b"\x15" + packed
     data = bytes([0x10, step]) + field(5, field(1, field(1, tag.encode()) + value))
     return checked(struct.pack("<Q", len(data))) + checked(data)
+
+
+def curves(node, job, pattern="m"):
+    with Web(node.place) as web:
+        runs = web.api("compare/curves", jobs=job, metrics=pattern)["runs"]
+    return [{each["name"]: (each["axis"], each["points"]) for each in run["series"]} for run in runs]
+
+
+def with_directories(node, *runs):
+    """Runs an array in which each task writes its files below `out`, the oldest first."""
+    for task, files in enumerate(runs):
+        for age, (name, content) in enumerate(files.items()):
+            path = node.place.work / "in" / str(task) / name
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_bytes(content if isinstance(content, bytes) else content.encode())
+            os.utime(path, (1e9 + age, 1e9 + age))
+    return finish(node, "--array", f"0-{len(runs) - 1}", "--on", "lab2", "--", "sh", "-c", "cp -a in/$GPL_TASK_ID out")
 
 
 def lines(*records):
@@ -80,7 +98,6 @@ def test_series_add_keys_and_change_none(node):
     job = with_files(node, [TRAINER_STATE, KERAS, "step,split,metric,value\n1,train,loss,1\n1,val,loss,2\n"])
     state, keras, long = (compare(node, f"{job}.{task}", "--metrics", "m")["runs"][0]["metrics"] for task in range(3))
     assert node("compare", f"{job}.0", "--metrics", "m").stderr == b""
-    assert state.pop("log_history").startswith("[\n")
     assert state == {"epoch": 2, "loss": 0.25, "step": 2, "eval_loss": 0.5, "train_runtime": 9}
     assert keras == {"loss": "[0.9, 0.5, 0.25]", "val_loss": "[1, 0.8, NaN]", "classes": '["cat"]', "loss.last": 0.25,
                      "val_loss.last": "NaN"}
@@ -108,6 +125,20 @@ def test_a_run_that_diverged_never_wins(node):
     for direction in [], ["--reverse"]:
         best, *others = losses(compare(node, job, *BY_LOSS, *direction, code=1))
         assert best == 5 and set(others) == {"NaN", "NA", None}
+    first, *others = compare(node, job, "--metrics", "m", "--sort", "loss.min", code=1)["runs"]
+    assert first["metrics"]["loss.min"] == 5 and all(run["diverged"] for run in others if run["metrics"]["loss.min"])
+
+
+def test_the_best_value_sorts_but_an_earlier_validation_does_not_save_a_diverged_run(node):
+    start = "step,loss,grad_norm,val\n1,1,1,\n"
+    job = with_files(node, [start + "1,,,0.1\n2,nan,1,\n", start + "1,,,0.9\n2,0.0,nan,\n",
+                            start + "1,,,0.4\n2,inf,1,\n3,1,1,\n3,,,0.5\n", start + "1,,,0.3\n2,1,1,\n2,,,0.8\n"])
+    for sort, order in {"val": [2, 3], "val.min": [3, 2], "val.max --reverse": [3, 2]}.items():
+        runs = compare(node, job, "--metrics", "m", "--sort", *sort.split())["runs"]
+        assert [run["task"] for run in runs if not run["diverged"]] == [run["task"] for run in runs[:2]] == order
+    assert [run["metrics"]["val.max"] for run in runs] == [0.8, 0.5, 0.9, 0.1]
+    assert [run["details"]["diverged"] for run in runs] == [None, None, "grad_norm", "loss"]
+    assert "diverged" in compare(node, f"{job}.0-1", "--metrics", "m", "--sort", "val", code=1)["problems"][0]
 
 
 def test_a_file_without_metrics_is_reported_with_its_cause(node):
@@ -118,26 +149,65 @@ def test_a_file_without_metrics_is_reported_with_its_cause(node):
               event(1, "loss", 1) + event(2, "loss", 2).replace(b"loss", b"lost"): "is damaged"}
     runs = compare(node, with_files(node, list(causes)), "--metrics", "m", code=1)["runs"]
     assert [cause for run, cause in zip(runs, causes.values()) if cause not in (run["problem"] or "")] == []
+    job = with_files(node, ["loss\n0.5\ntensor(0.1)\n0.3\n"])
+    assert "'tensor(0.1)'" in compare(node, job, "--metrics", "m", "--sort", "loss.min", code=1)["runs"][0]["problem"]
     job = with_files(node, ['{"state": "done"}', checked(bytes(8)) + checked(b"")])
     assert b"none of its values is a number" in node("compare", f"{job}.0", "--metrics", "m", check=True).stderr
     assert b"event file has no scalars" in node("compare", f"{job}.1", "--metrics", "m").stderr
 
 
-def test_the_event_files_of_a_run_are_found_and_combined(node):
-    files = {"train/events.out.tfevents.1.a": event(1, "loss", 9) + event(1, "lr", 1),
-             "train/version_1/events.out.tfevents.2.a": event(2, "loss", 0.25),
-             "val/events.out.tfevents.1.a": event(2, "loss", 0.5), "config.json": b'{"width": 8}'}
-    for name, content in files.items():
-        (node.place.work / "in" / name).parent.mkdir(parents=True, exist_ok=True)
-        (node.place.work / "in" / name).write_bytes(content)
-    job = finish(node, "--on", "lab2", "--", "sh", "-c", "cp -r in tb; touch -d '1 hour ago' tb/train/*.1.a")
+def test_the_event_files_of_a_run_are_found_and_joined(node):
+    first, second = "Mar01_10-00-00_a/{}events.out.tfevents.1.a.1.0", "Mar02_09-00-00_b/{}events.out.tfevents.2.b.1.0"
+    classes = {f"acc_top{n}/": event(2, "acc", n) for n in range(20)}
+    whole = {"": event(1, "loss", 9) + event(2, "loss", 0.5) + event(3, "loss", 0.25), **classes}
+    job = with_directories(
+        node, {"config.json": '{"width": 8}', **{first.format(name): data for name, data in whole.items()}},
+        {first.format(""): event(1, "loss", 9) + event(2, "loss", 0.125), first.format("acc_top1/"): event(2, "acc", 7),
+         **{second.format(name): data.removeprefix(event(1, "loss", 9)) for name, data in whole.items()}})
     assert node("compare", job, text=True).stderr.endswith("use --metrics '**/*tfevents*'\n")
-    assert compare(node, job, "--metrics", "**/*tfevents*")["runs"][0]["metrics"] == {
-        "step": 2, "train/loss": 0.25, "train/lr": 1, "val/loss": 0.5}
-    assert b"'train/loss' is in several directories" in node("compare", job, "--metrics", "**/*tfevents*").stderr
-    with Web(node.place) as web:
-        run, = web.api("compare/curves", jobs=job, metrics="**/*tfevents*")["runs"]
-    assert [dict(record)["train/loss"] for record in run["records"] if "train/loss" in dict(record)] == [9, 0.25]
+    assert [run["metrics"] for run in compare(node, job, "--sort", "loss.min")["runs"]] == 2 * [
+        {"step": 2, "loss": 0.25, "loss.min": 0.25, **{f"acc_top{n}/acc": n for n in range(20)}}]
+    assert [run["loss"] for run in curves(node, job, "**/*tfevents*")] == 2 * [("step", [[1, 9], [2, 0.5], [3, 0.25]])]
+
+
+def test_versions_are_joined_and_the_newest_trainer_state_counts(node):
+    job = with_directories(node, {"version_9/metrics.csv": "step,loss\n1,0.2\n2,0.1\n3,nan\n4,0.0",
+                                  "version_10/metrics.csv": "step,acc,loss\n2,1,0.4\n3,1,0.3\n"},
+                           {"fold0/metrics.csv": "loss\n1\n", "fold1/metrics.csv": "loss\n2\n"})
+    resumed, = compare(node, f"{job}.0", "--sort", "loss.min")["runs"]
+    assert (resumed["metrics"], resumed["diverged"]) == ({"step": 3, "loss": 0.3, "acc": 1, "loss.min": 0.2}, False)
+    folds, = compare(node, f"{job}.1", "--metrics", "**/*.csv")["runs"]
+    assert folds["metrics"] == {"fold0/loss": 1, "fold1/loss": 2}
+    node.place.work = pathlib.Path(tempfile.mkdtemp(dir=node.place.base))
+    job = with_directories(node, *({f"checkpoint-{step}/trainer_state.json": json.dumps(
+        {"log_history": [{"step": step, "loss": 1 / step}]}) for step in steps} for steps in ([1, 2], [1, 2, 10])))
+    assert losses(compare(node, job, "--sort", "loss")) == [0.1, 0.5]
+
+
+def test_a_terminal_shows_the_metrics_although_the_first_tasks_crashed(node):
+    job = finish(node, "--grid", "kind=a,b,c,d,e,sgd,adam", "--", "sh", "-c",
+                 """[ ${#0} != 1 ] && echo '{"score": '${#0}000} > result_$0.json""", "{kind}")
+    text = node.place.bash(f"script -qec 'gpl compare {job}' /dev/null", check=True).stdout
+    assert b"3000" in text and b"4000" in text and b"using --metrics '**/result_*.json'" in text
+
+
+def test_named_numbers_are_read_from_the_log(node):
+    logs = {"tokens per iteration will be: 16,384\nUsing 4 workers at 10:30:00\n"
+            "step 0: train loss 4.2, val loss 0.5\niter 10: loss 3.1, time 20.5ms, mfu 1.2%\n"
+            "step 100: train loss 2.59, val loss 2.60\n":
+            {"step": 100, "train_loss": 2.59, "val_loss": 2.6, "iter": 10, "loss": 3.1, "time": 20.5, "mfu": 1.2},
+            "\r 1/2 [00:01<00:01, 9.5it/s, loss=0.4]\r 2/2 [00:02<00:00, loss=0.3]": {"loss": 0.3},
+            "{'loss': '2.5', 'epoch': '1'}\n{'eval_loss': 1e-05, 'epoch': 2.0}\n":
+            {"loss": 2.5, "eval_loss": 1e-5, "epoch": 2},
+            "Epoch 3/9\ntrain Loss: tensor(0.5) Acc: 0.75\n\x1b[1mval\x1b[0m Loss: nan Acc: 0.25\n" * 999:
+            {"epoch": 3, "train_loss": 0.5, "train_acc": 0.75, "val_loss": "NaN", "val_acc": 0.25}}
+    for task, log in enumerate(logs):
+        (node.place.work / str(task)).write_text(log)
+    job = finish(node, "--array", "0-3", "--on", "lab2", "--", "sh", "-c",
+                 "cat $GPL_TASK_ID >&$((GPL_TASK_ID % 2 + 1))")
+    runs = compare(node, job, "--metrics", "stdout")["runs"]
+    assert [{name: value for name, value in run["metrics"].items() if value} for run in runs] == list(logs.values())
+    assert compare(node, f"{job}.0", "--sort", "val_loss.min")["runs"][0]["metrics"]["val_loss.min"] == 0.5
 
 
 def test_the_command_and_the_web_page_name_the_metrics_files(node):
@@ -152,19 +222,28 @@ def test_the_command_and_the_web_page_name_the_metrics_files(node):
         assert web.api("compare/files", jobs=job)["files"] == ["**/metrics.csv"]
 
 
-def test_histories_and_the_long_form_have_curves(node):
-    job = with_files(node, [TRAINER_STATE, KERAS, "step,metric,value\n1,loss,9\n1,acc,1\n2,loss,0.25\n"])
-    with Web(node.place) as web:
-        runs = web.api("compare/curves", jobs=job, metrics="m")["runs"]
-    curves = [[dict(record)["loss"] for record in run["records"] if "loss" in dict(record)] for run in runs]
-    assert curves == [[3, 0.25], [0.9, 0.5, 0.25], [9, 0.25]]
-    assert not any("value" in dict(record) for record in runs[2]["records"])
+def test_each_series_has_its_own_axis(node):
+    expected = {
+        TRAINER_STATE: {"loss": ("step", [[1, 3], [2, 0.25]]), "eval_loss": ("step", [[1, 4], [2, 0.5]]),
+                        "train_runtime": ("step", [[2, 9]])},
+        KERAS: {"loss": ("index", [[0, 0.9], [1, 0.5], [2, 0.25]]),
+                "val_loss": ("index", [[0, 1], [1, 0.8], [2, None]])},
+        "step,metric,value\n1,acc,1\n1,loss,9\n2,loss,8\n": {
+            "loss": ("step", [[1, 9], [2, 8]]), "acc": ("step", [[1, 1]])},
+        "step,global_step,loss\n0,0,9\n1,1,8\n0,2,7\n": {"loss": ("global_step", [[0, 9], [1, 8], [2, 7]])},
+        "epoch,batch,loss\n0,0,9\n0,5,8\n1,0,7\n1,5,6\n": {"loss": ("epoch", [[0, 9], [0.5, 8], [1, 7], [1.5, 6]])},
+        "Epoch,Loss\n1,9\n2,8\n3,1\n2,7\n": {"Loss": ("Epoch", [[1, 9], [2, 7]])},
+        "epoch,split,loss\n1,train,9\n1,val,8\n": {"train/loss": ("epoch", [[1, 9]]), "val/loss": ("epoch", [[1, 8]])},
+        event(90, "loss", 9) + event(1, "val", 2) + event(99, "loss", 8): {
+            "loss": ("step", [[90, 9], [99, 8]]), "val": ("step", [[1, 2]])}}
+    found = curves(node, with_files(node, list(expected)))
+    assert [list(run.items()) for run in found] == [list(run.items()) for run in expected.values()]
 
 
-def test_a_file_beyond_the_budget_is_searched_at_its_end_with_a_warning(node):
-    (node.place.work / "rows").write_text(lines({"rare": 1}) + lines({"loss": 0.5}) * 100_000)
-    job = finish(node, "--array", "0-63", "--on", "lab1", "--", "sh", "-c",
-                 "if [ $GPL_TASK_ID = 0 ]; then cp rows m; else tail -1 rows > m; fi")
-    table = compare(node, job, "--metrics", "m")
-    assert table["runs"][0]["metrics"] == {"loss": 0.5} and "were not searched for" in table["warnings"][0]
-    assert compare(node, f"{job}.0", "--metrics", "m")["runs"][0]["metrics"] == {"rare": 1, "loss": 0.5}
+def test_sampling_keeps_the_ends_and_the_extremes(node):
+    special = {2503: 50, 777: -1, 4000: "nan"}
+    job = with_files(node, ["step,loss\n" + "".join(f"{step},{special.get(step, 1)}\n" for step in range(70_000))])
+    points = curves(node, job)[0]["loss"][1]
+    assert len(points) <= 200
+    assert all(each in points for each in ([0, 1], [777, -1], [2503, 50], [4000, None], [69_999, 1]))
+    assert compare(node, job, "--metrics", "m", "--sort", "loss.max")["runs"][0]["metrics"]["loss.max"] == 50
