@@ -54,7 +54,6 @@ struct TaskRow {
   TaskMetrics metrics = {};
   std::optional<Instant> started_at = {};  ///< if a reachable peer has a record of the attempt
   std::string machine = {};                ///< the name of the latest attempt's machine
-  bool is_pruned = false;                  ///< its owner cancelled it by its number
 };
 
 }  // namespace gpl::wire

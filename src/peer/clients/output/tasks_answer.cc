@@ -65,10 +65,7 @@ class TasksAnswer : public AnsweringWith<ResultsContext> {
         rows_[task].attempt.task = task;
     request_.succeeded.clear();
     for (const EndedTasks& ended : state.ended(job.id, request_.tasks)) {
-      for_rows(ended.tasks, [&](wire::TaskRow& row) {
-        row.outcome = ended.outcome;
-        row.is_pruned = is_pruned(ended.outcome);
-      });
+      for_rows(ended.tasks, [&](wire::TaskRow& row) { row.outcome = ended.outcome; });
       if (ended.outcome == Outcome{Exited{0}}) request_.succeeded.push_back(ended.tasks);
     }
     for (const StoredTasks& stored : state.stored(job.id, request_.tasks)) {
