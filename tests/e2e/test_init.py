@@ -111,7 +111,7 @@ def test_repeating_it_starts_stopped_workers_and_changes_nothing_else(lab):
     unit.write_text(unit.read_text().replace('" worker', '" worker --cpus=1'))
     before = unit.read_text(), laptop.settings.read_text()
     ok(lab1, "worker", "stop")
-    report = init(laptop, *reversed(ALL))
+    report = init(laptop, *(url.removeprefix("ssh://") for url in reversed(ALL)))
     assert "starting the worker on lab1" in report and "copying" not in report
     assert (unit.read_text(), laptop.settings.read_text()) == before
 

@@ -10,7 +10,7 @@ from test_habits import job, said
 
 
 OWN_OPTIONS = {"local", "failed", "missing", "resume", "as-it-was", "everyone", "json", "quiet", "peers", "help",
-               "generation", "append"}
+               "generation", "append", "dry-run"}
 KEPT_OPTIONS = {"each-file", "chunk", "skip-existing"}  # a rerun refuses them
 SAMPLES = {"": "", "N": "2", "DUR": "1h", "SIZE": "1G"}  # by the placeholder in --help
 # For the job options that need more than a sample: a value, and after "|" the options of the original job.
