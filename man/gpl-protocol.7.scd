@@ -1777,7 +1777,7 @@ carry no known answers.
 
 *placing name* (epoch, attempt)
 
-*task row* (attempt, is running, outcome?, run time?, metrics, started at?, machine, is pruned)
+*task row* (attempt, is running, outcome?, run time?, metrics, started at?, machine)
 
 *queue cursor* (job, task)
 

@@ -42,7 +42,7 @@ namespace detail {
 /// One specialization for each number of members, so that a use instantiates only its own.
 template <std::size_t count>
 struct Binder {
-  static_assert(count == 0, "with_members supports structs of up to 42 members");
+  static_assert(count == 0, "with_members supports structs of up to 43 members");
   template <class T, class Visit>
   static constexpr decltype(auto) bind(T&, Visit& visit) {
     return visit();
@@ -113,6 +113,8 @@ GPL_MEMBERS(41, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s, t, u, v
             C, D, E, F, G, H, I, J, K, L, M, N, O)
 GPL_MEMBERS(42, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s, t, u, v, w, x, y, z, A, B,
             C, D, E, F, G, H, I, J, K, L, M, N, O, P)
+GPL_MEMBERS(43, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s, t, u, v, w, x, y, z, A, B,
+            C, D, E, F, G, H, I, J, K, L, M, N, O, P, Q)
 #undef GPL_MEMBERS
 
 }  // namespace detail
