@@ -1,6 +1,7 @@
 #include "jobspec/grid_placeholders.h"
 
 #include <algorithm>
+#include <format>
 
 #include "gpl/core/short_list.h"
 #include "gpl/core/text.h"
@@ -69,16 +70,22 @@ Status check_braced_names(const std::string& argument, const std::vector<std::st
     if (!has_format && (std::ranges::count(names, name) > 0 || has_word("print port", name)))
       continue;
     std::string meant = find_similar_parameter(name, names);
-    if (meant.empty() && !is_code && !has_format) {
-      meant = spare;
-      if (std::ranges::count(unfilled, braced) == 0) unfilled.push_back(braced);
-    }
-    if (meant.empty() || (is_code && uses_parameter(text, meant))) continue;
+    const bool is_unknown = meant.empty() && !is_code && !has_format;
+    if (is_unknown) meant = spare;
+    // Inside longer text, it may belong to the program's own template, such as {epoch}.ckpt.
+    const bool is_whole_value = name.size() > 1 && ("=" + argument).ends_with("=" + braced);
+    if (is_unknown && std::ranges::count(unfilled, braced) == 0) unfilled.push_back(braced);
+    if (meant.empty() ? !is_unknown || !is_whole_value : is_code && uses_parameter(text, meant))
+      continue;
     return Error{
         Code::invalid,
-        (meant == name ? "a placeholder has no format, as in " : "the grid has no parameter for ") +
-            braced + ". Did you mean {" + printable(meant) +
-            "}? To pass the text itself, write {text} and add --grid 'text:=" + braced + "'"};
+        std::format(
+            "{} {}. {} To pass the text itself, write {{text}} and add --grid 'text:={}'",
+            meant == name ? "a placeholder has no format, as in" : "the grid has no parameter for",
+            braced,
+            meant.empty() ? "To fill it, add --grid " + name + "=VALUES."
+                          : "Did you mean {" + printable(meant) + "}?",
+            braced)};
   }
   return success();
 }
