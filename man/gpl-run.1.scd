@@ -693,7 +693,8 @@ job's variables, except secrets. It is an error in other options, such as *--out
 *GPL_GRID_BATCH_SIZE*.
 
 An undeclared name in braces is refused if it resembles a parameter, or if the command leaves
-a *--grid* unused. So is a format, as in *{lr:.3f}*. To pass such text, make it a value:
+a *--grid* unused. A name of several letters is also refused as a whole argument or value,
+as in *--seed={seed}*. So is a format, as in *{lr:.3f}*. To pass such text, make it a value:
 write *{text}* and add *--grid 'text:={lr:.3f}'*. Other names are left unchanged, with a
 warning, and so is *${*_NAME_*}* without one.
 
