@@ -87,7 +87,7 @@ function findCurves(runs) {
   const hasNumber = (/** @type {{y: unknown}[]} */ points) => points.some(({y}) => y !== null);
   const keyOf = (/** @type {Curve} */ {name, axis}) => JSON.stringify([name, axis]);
   const byRun = runs.map((run) => new Map(run.series.map((curve) => [keyOf(curve), curve])));
-  const sort = parameter("sort").replace(/\.last$/, "");  // The column of an array's last element.
+  const sort = parameter("sort").replace(/\.(last|min|max)$/, "");  // Columns that summarize a series.
   const plots = [...new Map(byRun.flatMap((curves) => [...curves]))]
     .map(([key, {name, axis}]) =>
       ({metric: name, axis, points: byRun.map((curves) => (curves.get(key)?.points || []).map(([x, y]) => ({x, y})))}))
