@@ -129,11 +129,11 @@ def test_ci_runs_the_setup_commands_of_the_readme():
 
 
 def unknown_commands_and_flags(code, helps):
-    """Checks each gpl command line up to its `--`, or up to the next shell operator or comment."""
+    """Checks each gpl command line up to its `--` or `python`, or up to the next shell operator or comment."""
     unknown = []
     code = re.sub(r"(^|\s)#.*", "", code.replace("\\\n", " "))
     # "-u gpl" and "-aG gpl" name the system user and its group.
-    pattern = r"(?<![\w/.-])(?<!-u )(?<!G )(?:build/)?gpl ([a-z]+)\b((?:(?! -- |\$\()[^\n|;&)])*)"
+    pattern = r"(?<![\w/.-])(?<!-u )(?<!G )(?:build/)?gpl ([a-z]+)\b((?:(?! -- | python3? |\$\()[^\n|;&)])*)"
     for command, arguments in re.findall(pattern, code):
         if command not in helps:
             unknown.append(f"gpl {command}")

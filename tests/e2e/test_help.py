@@ -14,6 +14,11 @@ def test_every_short_help_fits_one_screen(run):
         assert "Usage: gpl" in page and page.count("\n") <= 23 and max(map(len, page.splitlines())) <= 80, page
 
 
+def test_the_short_help_shows_sweeps_and_checkpoints(run):
+    assert {"compare", "rerun", "dev"} <= set(re.findall(r"^  (\w+)  ", ok(run, "-h"), re.MULTILINE))
+    assert {"--grid", "--checkpoint"} <= set(ok(run, "run", "-h").split())
+
+
 @pytest.mark.parametrize("flag", ["-h", "--help"])
 def test_the_options_of_run_start_with_gpus(run, flag):
     assert re.search(r"^  (--[\w-]+)", run("run", flag, text=True).stdout, re.MULTILINE)[1] == "--gpus"

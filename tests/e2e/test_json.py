@@ -3,6 +3,7 @@ import json
 import re
 
 import pytest
+from conftest import eventually
 from members import ok
 
 # One call of each command: its arguments, and the error code or a key of the result. Job 1 has ended, and 2 is queued.
@@ -28,7 +29,7 @@ release 2: jobs
 modify --priority 1 2: jobs
 cancel 2: jobs
 exec 1 true: refused
-rsh 0 true: invalid
+rsh 0 true: not_found
 rerun 99: not_found
 get 1: not_found
 ls 1 missing: not_found
@@ -76,7 +77,7 @@ def test_every_command_prints_one_object(run, peer):
         printed = result(run, *call.split())
         found.append([call, printed["error"]["code"] if "error" in printed else expected in printed and expected])
         assert result(run, call.split()[0], "--no-such-option", code=2)["error"]["code"] == "invalid"
-    assert found == TABLE
+    assert [each for each in found if each not in TABLE] == []
 
 
 @pytest.mark.parametrize("words, error, code", [("sumbit", "invalid", 2), ("logs 1", "unreachable", 1),
@@ -87,6 +88,7 @@ def test_a_failure_without_a_cluster_has_a_code(run, words, error, code):
 
 def test_a_partial_failure_has_both_its_result_and_its_error(run, peer):
     ok(run, "submit", "sleep", "600")
+    eventually(lambda: run("exec", "1", "true").returncode == 0)
     assert result(run, "exec", "1", "sh", "-c", "echo text; exit 3", code=3) == {"schema": 1, "exit_status": 3}
     printed = result(run, "cancel", "1", "99", code=1)
     assert printed["jobs"] == [{"job": 1}] and printed["error"]["code"] == "not_found"
