@@ -76,10 +76,10 @@ def test_a_pruned_task_fails_neither_the_sweep_nor_its_dependents(run):
 
 def test_skip_existing_runs_exactly_the_missing_points(run):
     def sweep(*grid):
-        (run.tmp / "ran").write_text("")
+        (run.base / "ran").write_text("")
         ok(run, "run", "--name", "s", "--skip-existing", "--out", "out", *grid, "--", "sh", "-c",
-           'mkdir out; echo "$0" | tee out/a out/b >> "$1"', "{p}/{n}", str(run.tmp / "ran"))
-        return sorted((run.tmp / "ran").read_text().split())
+           'mkdir out; echo "$0" | tee out/a out/b >> "$1"', "{p}/{n}", str(run.base / "ran"))
+        return sorted((run.base / "ran").read_text().split())
 
     assert sweep("--grid", "p=猫,x", "--grid", "n=1") == ["x/1", "猫/1"]
     assert sweep("--grid", "n=2,1", "--grid", "p=狗,x,猫") == ["x/2", "狗/1", "狗/2", "猫/2"]
