@@ -109,7 +109,7 @@ std::vector<std::string> as_runnable(std::vector<std::string> words) {
 }
 
 /// Checks the `words` that start a command without a `--` in front. Returns the mistake, or "".
-std::string bare_command_fault(const std::vector<std::string>& words,
+std::string bare_command_fault(const std::string& name, const std::vector<std::string>& words,
                                const cli::ParsedOptions& given) {
   const posix::Command command{words, probe::own_environment(), probe::working_folder()};
   if (posix::find_program(command).failure.errno_value == 0) return "";
@@ -122,7 +122,8 @@ std::string bare_command_fault(const std::vector<std::string>& words,
                 : "An option takes one value. If this is the command, put -- before it");
   const std::vector<std::string> runnable = as_runnable(words);
   if (runnable == words) return "";
-  return in_quotes(words.front()) + " is not a command. Write: " + shell_words(runnable);
+  return in_quotes(words.front()) + " is not a command. Write: gpl " + name + " -- " +
+         shell_words(runnable);
 }
 
 /// Turns TOKEN=$TOKEN back into TOKEN, so that the value is not printed.
@@ -326,7 +327,7 @@ Result<JobRequest> read_job_request(const std::string& command,
     if (asked.ok()) return asked;
     return Error{asked.error().code, command + ": " + asked.error().message};
   } else if (!words.empty()) {
-    if (const std::string fault = bare_command_fault(words, given); !fault.empty())
+    if (const std::string fault = bare_command_fault(command, words, given); !fault.empty())
       return usage(fault);
     options = given;
   } else if (given.rest.size() < 2) {

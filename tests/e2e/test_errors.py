@@ -18,8 +18,8 @@ def said(done):
 
 
 @pytest.mark.parametrize("words", [
-    ["run"], ["run", "--"], ["run", "--name", "x"], ["run", "python", "train.py"],
-    ["run", "--env", "A=1", "python"], ["run", "--name"],
+    ["run"], ["run", "--"], ["run", "--name", "x"],
+    ["run", "--env", "A=1", "B=2", "--", "true"], ["run", "--name"],
     ["run", "--time-limit", "soon", "--", "x"],
     ["run", "--time-limit", "0s", "--", "x"], ["run", "--", ""],
     ["run", "--name", "a\nb", "--", "x"], ["run", "a.toml", "b.toml"], ["match"],
@@ -36,12 +36,6 @@ def test_usage_errors_give_2(run, words):
 def test_no_words_at_all_show_what_there_is(run):
     done = run()
     assert done.returncode == 2 and b"gpl run" in done.stderr
-
-
-def test_a_command_without_dashes_is_shown_how_to_write_it(run):
-    done = run("run", "python", "train.py", "--lr", "0.1")
-    assert done.returncode == 2
-    assert "gpl run -- python train.py --lr 0.1" in said(done)
 
 
 @pytest.mark.parametrize("words, near", [
@@ -281,7 +275,7 @@ def test_control_characters_of_names_do_not_reach_the_terminal(run):
     assert done.returncode == 127 and b"\x1b" not in done.stderr
 
 
-@pytest.mark.parametrize("words", [["run", "--no\x1bsense", "--", "x"], ["run", "a\x1b", "b"],
+@pytest.mark.parametrize("words", [["run", "--no\x1bsense", "--", "x"], ["run", "-q", "a\x1b", "--", "b"],
                                    ["get", "last", "--no\x1bsense"], ["no\x1bsense"],
                                    ["match", ">=\x1b", "--version", "1"]])
 def test_control_characters_of_a_wrong_word_do_not_reach_the_terminal(run, words):

@@ -116,7 +116,7 @@ def test_a_job_file_may_be_followed_by_json(run):
 
 
 @pytest.mark.parametrize("words, hint", [("--out a.png b.png -- true", "unexpected 'b.png'"),
-                                         ("train.py -v", "python3 train.py -v")])
+                                         ("train.py -v", "gpl run -- python3 train.py -v")])
 def test_an_argument_that_is_no_command_is_not_run(run, words, hint):
     (run.work / "train.py").write_text("print()")
     assert hint in result(run, "run", *words.split(), code=2)["error"]["message"]

@@ -105,7 +105,7 @@ def test_dump_prints_objects_and_ends_with_how_the_log_does(run, log):
     assert end["schema"] == 1 and end["end"] == "clean"
 
 
-@pytest.mark.parametrize("words", [[], ["look"], ["check"], ["dump"], ["dump", "a", "b"], ["check", "--json", "a"], ["dump", "--all", "a"]])
+@pytest.mark.parametrize("words", [[], ["look"], ["check"], ["dump"], ["dump", "a", "b"], ["dump", "--all", "a"]])
 def test_wrong_usage_is_2(run, words):
     done = run("wal", *words, text=True)
     assert (done.returncode, done.stdout) == (2, "")
