@@ -125,8 +125,8 @@ def test_a_run_that_diverged_never_wins(node):
     for direction in [], ["--reverse"]:
         best, *others = losses(compare(node, job, *BY_LOSS, *direction, code=1))
         assert best == 5 and set(others) == {"NaN", "NA", None}
-    first, *others = compare(node, job, "--metrics", "m", "--sort", "loss.min", code=1)["runs"]
-    assert first["metrics"]["loss.min"] == 5 and all(run["diverged"] for run in others if run["metrics"]["loss.min"])
+    first, *others = compare(node, job, "--metrics", "m", "--sort", "loss.min")["runs"]
+    assert first["metrics"]["loss.min"] == 5 and all(run["diverged"] for run in others)
 
 
 def test_the_best_value_sorts_but_an_earlier_validation_does_not_save_a_diverged_run(node):
@@ -237,6 +237,8 @@ def test_each_series_has_its_own_axis(node):
         event(90, "loss", 9) + event(1, "val", 2) + event(99, "loss", 8): {
             "loss": ("step", [[90, 9], [99, 8]]), "val": ("step", [[1, 2]])}}
     found = curves(node, with_files(node, list(expected)))
+    job = with_files(node, [event(99, "loss", 8) + event(1, "val", 2)])
+    assert compare(node, job, "--metrics", "m")["runs"][0]["metrics"]["step"] == 99
     assert [list(run.items()) for run in found] == [list(run.items()) for run in expected.values()]
 
 

@@ -141,6 +141,12 @@ Result<MetricsReading> read_event_metrics(const MetricsSource& source) {
   if (series.rows() == 0) notes.emplace_back("this TensorBoard event file has no scalars");
   Result<std::vector<wire::MetricValue>> values = series.finish(notes);
   if (!values.ok()) return std::move(values).error();
+  // Some series count epochs, so the last event does not show how far the run has come.
+  double step = 0;
+  for (const wire::MetricValue& value : values.value())
+    if (value.axis == "step") step = std::max(step, curve_of(value).back().x);
+  for (wire::MetricValue& value : values.value())
+    if (value.name == "step" && step > 0) value.text = std::format("{:.0f}", step);
   return MetricsReading{std::move(values).value(), std::move(notes)};
 }
 
