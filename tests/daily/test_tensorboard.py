@@ -1,7 +1,6 @@
 """A real TensorBoard on a laptop follows a grid that runs on two other hosts."""
 import json
 import os
-import subprocess
 import urllib.parse
 
 from conftest import eventually, worker_cpus
@@ -42,26 +41,26 @@ def test_tensorboard_shows_each_step_of_a_grid_while_it_runs(gpl):
         job = ok(laptop, "submit", "--environment", "none", "--cpus", str(worker_cpus()),
                  "--grid", "lr=1,2,3", "--grid", "width=8,16,32,64", "--",
                  f"{programs}/python", "train.py", "--lr", "{lr}", "--width", "{width}", "--gates", lab1.base)
-        follower = laptop.start("get", "--follow", job, "--into", "logs")
-        # The shell ignores the path of gpl, which `start` appends.
-        board = laptop.start(command=["sh", "-c", f"exec {programs}/tensorboard --logdir logs --host 127.0.0.1 "
-                                      "--port 6006 --reload_interval 1"], stdout=subprocess.DEVNULL, stderr=None)
+        board = laptop.start("web", job, "--tensorboard", "--no-open", stderr=None,
+                             env={"PATH": f"{programs}:{laptop.env['PATH']}"})
         try:
+            assert board.stdout.readline() == b"http://127.0.0.1:6006/\n"
             for step in range(2):
                 (lab1.base / str(step)).touch()
                 eventually(lambda: [len(curve) for curve in curves(laptop).values()].count(step + 1) >= 2, 120)
-            assert {path.read_text() for path in laptop.work.glob("logs/*/host")} == {"lab1", "lab2"}
             (lab1.base / "2").touch()
-            errors = follower.communicate(timeout=300)[1]
-            assert follower.returncode == 0, errors
+            ok(laptop, "wait", job)
             points = [(lr, width) for lr in (1, 2, 3) for width in (8, 16, 32, 64)]
             expected = {f"{task:02}_lr={lr}_width={width}/runs": [lr * width - step for step in range(3)]
                         for task, (lr, width) in enumerate(points)}
             eventually(lambda: curves(laptop) == expected, 60)
+            assert [path.name for path in laptop.work.iterdir()] == ["train.py"]
+            ok(laptop, "get", job, "host", "--into", "logs")
+            assert {path.read_text() for path in laptop.work.glob("logs/*/host")} == {"lab1", "lab2"}
             assert b"use --metrics '**/*tfevents*'" in laptop("compare", job).stderr
             runs = json.loads(ok(laptop, "compare", job, "--metrics", "runs", "--json"))["runs"]
             assert [run["metrics"] for run in runs] == [{"step": 2, "loss": lr * width - 2} for lr, width in points]
         finally:
-            for process in (follower, board):
-                process.terminate()
-                process.wait()
+            board.terminate()
+            board.wait()
+        assert board.returncode == 0 and not list(laptop.tmp.iterdir())

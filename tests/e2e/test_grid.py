@@ -1,5 +1,6 @@
 """Grids through a peer: values, result directories, failures and reruns."""
 import json
+import pathlib
 import re
 import sys
 
@@ -38,7 +39,7 @@ def test_a_failed_task_is_shown_and_rerun_with_its_values(run):
     done = run("run", "--grid", "lr=0.1:0.3:0.1", "--retries", "1", "--", "sh", "train.sh", "{lr}")
     assert done.returncode == 1 and b"[1 lr=0.2] try 2" in done.stdout and b"failed: 1.1 lr=0.2" in done.stderr
     assert b"failed: 1.1 lr=0.2" in run("wait", "1").stderr
-    assert "1 lr=0.2 (failed)" in ok(run, "status", "1")
+    assert re.search(r"1\.1 +failed \(1\) .* lr=0\.2", ok(run, "status", "1"))
     assert grid_of(run, "1.2")["tasks"] == [{"task": 2, "values": {"lr": "0.3"}, "directory": "2_lr=0.3"}]
     (run.work / "train.sh").write_text('printf "$1" > model')
     ok(run, "wait", ok(run, "rerun", "--failed", "1"))
@@ -49,6 +50,18 @@ def test_a_failed_task_is_shown_and_rerun_with_its_values(run):
 def test_array_limits_the_running_tasks(run):
     ok(run, "run", "--grid", "n=1:4", "--array", "%1", "--no-stage", "--",
        "sh", "-c", "mkdir l && sleep 0.0{n} && rmdir l")
+
+
+def test_a_tail_does_not_read_all_of_a_progress_bar(run, peer):
+    def bytes_read():
+        return int(pathlib.Path(f"/proc/{peer.process.pid}/io").read_text().split()[1])
+
+    script = "import os\nfor i in range(1000): os.write(2, b'\\r%99d' % i * 100); os.write(1, b'%d\\n' % i)"
+    ok(run, "wait", ok(run, "submit", "--", sys.executable, "-c", script))
+    before = bytes_read()
+    done = run("logs", "1", "--tail", "10", text=True)
+    assert bytes_read() - before < 5_000_000
+    assert (done.stdout.split(), done.stderr.split()) == ([str(i) for i in range(991, 1000)], ["999"])
 
 
 def test_a_tail_per_task_has_the_last_lines_of_each(run):
@@ -84,13 +97,14 @@ def test_ten_million_points_survive_a_restart(run, peer):
     ok(run, "submit", *NO_MACHINE, "--grid", "a=1:5000000", "--grid", "b=x,y", "--", "echo", "{a}{b}")
     peer.kill()
     peer.start()
-    assert "9999999 a=5000000 b=y" in ok(run, "status", "1.9999999")
+    assert re.search(r"1\.9999999 .* a=5000000 b=y", ok(run, "status", "1.9999999"))
 
 
 def test_python_takes_a_dictionary(run):
-    program = "import gpulayer; gpulayer.run(['echo', '{a}|{b}'], grid={'a': ['1,2', '3:4'], 'b': range(2)})"
+    program = "import gpulayer; gpulayer.run(['echo', '{a}|{b}'], grid={'a': ['[1,2]', '$AB:4'], 'b': range(2)})"
     done = run.command(sys.executable, "-B", "-c", program, env={"PYTHONPATH": ok(run, "python", "--path")}, text=True)
-    assert [line.split()[-1] for line in sorted(done.stdout.splitlines())] == ["1,2|0", "1,2|1", "3:4|0", "3:4|1"]
+    assert [line.split()[-1] for line in sorted(done.stdout.splitlines())] == [
+        "[1,2]|0", "[1,2]|1", "$AB:4|0", "$AB:4|1"]
 
 
 def test_a_batch_script_takes_values_as_arguments(run):
@@ -104,3 +118,4 @@ def test_a_rerun_replaces_a_file_with_one_column(run):
     run("rerun", "last", "--grid-file", "-", "--", "echo", "{b}", input=b"b\n3\n", check=True)
     ok(run, "wait", "last")
     assert [task["values"] for task in grid_of(run, "last")["tasks"]] == [{"b": "3"}]
+    assert b"Did you mean {b}?" in run("rerun", "last", "--", "echo", "{B}").stderr

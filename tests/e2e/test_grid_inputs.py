@@ -27,7 +27,7 @@ def test_lists_are_text_and_ranges_are_exact(run, text, values):
 
 
 def test_only_declared_names_are_replaced_and_the_last_varies_fastest(run):
-    kept = ["${a}", "{port}", '{"a": {}}', "{A}"]
+    kept = ["${a}", "{port}", '{"a": {}}', "{C}"]
     tasks = plan(run, "--grid", "a=1,{b}", "--grid", "b=x,y", command=["echo", "{a}-{b}", *kept])
     assert [task["command"] for task in tasks] == [["echo", text, *kept] for text in ("1-x", "1-y", "{b}-x", "{b}-y")]
     assert b"echo 'a b'\n" in run("run", "--dry-run", "--grid", "v=a b", "--", "echo", "{v}").stdout
@@ -83,7 +83,10 @@ def test_a_file_gives_the_same_tasks_however_it_was_saved(run, content):
 
 @pytest.mark.parametrize("content, values", [
     (b"v\n0,1\n0,01\n", ["0.1", "0.01"]), (b"v\nauto\n1\n", ["auto", "1"]), (b"Title\n\nv\n1\n2\n", ["1", "2"]),
-    (b'v,lr\n"0,1",0.1\n', ["0,1"]), (b'v,n\n"64,128",1\n', ["64,128"]), (b'v\n"64,128"\n', ["64,128"]),
+    (b'v,lr\n"0,1",0.1\n', ["0,1"]), (b'v,n\n"64,128",.1\n', ["64,128"]), (b'v;n\n"6,3";.1\n', ["6,3"]),
+    (b"v;n\n0,5;1\n", ["0.5"]), (b"v;n\n0,05;1.2\n", ["0.05"]), ("v\n\xa01\n".encode(), ["1"]),
+    (b"v,n\nsum,1\nmean,2\n", ["sum", "mean"]), (b'[{"v": [1, 2]}]', ["[1, 2]"]),
+    (b'{"v": "0,1"}\n{"v": "$HOME"}\n{"v": "Total"}', ["0,1", "$HOME", "Total"]),
     (b"v;n\n1.234,5;1\nNaN;2\n", ["1234.5", "NaN"]), (b"v\nred, green\nhot, cold\n", ["red, green", "hot, cold"]),
     (b'v,n\n" a ""b""\nc",1\n,2\n', [' a "b"\nc', ""]), (b"v,n\na;b,1\nc;d,2\n", ["a;b", "c;d"]),
     (b"v,n\na;b,x\nc;d,y\n", ["a;b", "c;d"]), (b"v\n1\n2\n3\na;b\n", ["1", "2", "3", "a;b"]),
@@ -94,21 +97,27 @@ def test_unusual_cells_keep_their_meaning(run, content, values):
 
 
 @pytest.mark.parametrize("content, message", [
-    (b"", "no rows"), (b"a,b\n", "no rows"), (b"1,2\n3,4\n", "header row"), (b"a,a\n1,2\n", "'a' twice"),
+    (b"", "no rows"), (b"a,b\n", "no rows"), (b"1,2\n3,4\n", "header row"), (b"a,a\n1,2\n", "declared twice"),
     (b"a,b\n1,2\n3", "line 3 is incomplete"), (b"a,b\n1\n3,4\n", "line 2 has no value for 'b'"),
     (b"a,b\n0,1,2\n0,2,3\n", "line 2 has 3 cells"), (b'a,b\n1,"x\n2,y\n', "line 2 has a quote"),
     (b'{"a": 1}\n{"a": 0.', "line 2 is incomplete"), (b'{"a": 1\n{"a": 2}', "line 1 is not a valid JSON"),
     (b'{"a": 1, "a": 2}', "'a' twice"), (b'{"a": "\\u0000"}', "NUL"), (b'{"a": ' + b"[" * 99, "nested"),
-    (b"PK\x03\x04\x00", "Save it as CSV"), (b"a,b\n1,2\na,b,c\n3,4,5\n", "line 3 is a second header")])
-def test_a_damaged_file_is_refused_with_the_cause(run, content, message):
+    (b"PK\x03\x04\x00", "Save it as CSV"), (b"a,b\n1,2\na,b,c\n3,4,5\n", "line 3 is a second header"),
+    (b"a;b\n0.1;64,32\n", "as 64.32"), (b'a,b\n1,"0,1"\n', "line 2: '0,1' in column 'b' may be a number or a list"),
+    (b'a;b\n1;"0,1"\n', "JSON Lines"), (b"a;b\n0,1;10.000\n", "thousands"), (b'a,b\n0.1,"1,280"\n', "thousands"),
+    ("a\n1\xa0280\n".encode(), "thousands"), ("a\n１２\n".encode(), "full-width"), (b"a\ncaf\xe9\n", "not UTF-8"),
+    (b"a\n~/data\n", "not expanded"), (b"a,b\nx,1\ny,2\nTotal,3\n", "line 4 seems to have totals"),
+    (b"a,b\n,ms\nx,1\n", "line 2 seems to have units"), (b'{"a": [1, 2]}', "[{...}]")])
+def test_a_damaged_or_ambiguous_file_is_refused_with_the_cause(run, content, message):
     done = run("run", "--dry-run", "--grid-file", "-", "--", "true", input=content)
     assert done.returncode == 2 and message in done.stderr.decode()
 
 
 @pytest.mark.parametrize("key", ['grid = ["a=1,2", "b=x"]', '[grid]\na = "1,2"\nb = "x"'])
 def test_a_flag_replaces_one_parameter_of_a_job_file(run, key):
-    (run.work / "job.toml").write_text('command = ["echo", "{a}{b}"]\n' + key)
-    assert [task["command"][1] for task in plan(run, "--grid", "b=y", "job.toml", command=[])] == ["1y", "2y"]
+    (run.work / "job.toml").write_text('command = ["echo", "{a}{b}{bb}"]\n' + key)
+    tasks = plan(run, "--grid", "b:=y", "--grid", "bb=z", "job.toml", command=[])
+    assert [task["command"][1] for task in tasks] == ["1yz", "2yz"]
 
 
 def test_a_subscript_that_bash_would_evaluate_is_refused(run):
@@ -145,26 +154,43 @@ def test_a_header_that_looks_like_a_title_is_named(run, content):
     assert done.returncode == 2 and b"Quote values" in done.stderr
 
 
-def test_a_possible_thousands_separator_is_reported(run):
-    done = run("run", "--dry-run", "--grid-file", "-", "--", "echo", "{lr}", "{n}", input=b"lr;n\n0,1;10.000\n")
-    assert b"'n' may have thousands separators" in done.stderr
+@pytest.mark.parametrize("content, others", [
+    (b",,\n,#,v\n,1,a\n", {}), (b"x,x,v,y,Y\n1,2,a,b,c\n", {}), (b'v,x,y\na,"0,1",1\n', {"x": "0,1", "y": "1"}),
+    (b"v,w,x\na,1\n", {"w": "1", "x": ""}), (b'{"v": "a", "x": "\\u0000"}', {"x": ""}),
+    (b"v" + b"".join(b",p%d" % i for i in range(200)) + b"\na" + b",0" * 200, {})], ids=range(6))
+def test_an_unused_column_cannot_invalidate_a_table(run, content, others):
+    task, = plan(run, "--grid-file", "-", command=["sh", "-c", "echo $GPL_GRID_V"], input=content)
+    assert task["values"] == {"v": "a", **others}
 
 
 @pytest.mark.parametrize("axis, command, advice", [
     ("v=[64,64],[128,128]", "{v}", r"write 'v=[64\,64],[128\,128]'"), ("v=range(1,4)", "{v}", r"'v=range(1\,4)'"),
-    ('v="a,b",c', "{v}", r'"a\,b",c'), ("v=1e-5:1e-2:10", "{v}", "has only one value"),
-    ("v=--amp,", "{v}", "write {v?}"),
-    ("v=1", "{v}/{seed}.pt", "add --grid seed=VALUES"), ("LR=1", "--lr={lr}", "Did you mean {LR}?"),
-    ("v=1", "{v} {V}", "Did you mean {v}?"), ("v=1", "{v} out_{v:.3f}", "'{v:.3f}' is passed as written"),
-    ("v=a,", "--x={v?}", "argument of its own"), ("v=1", "run({v},{seed})", "no parameter for {seed}")])
-def test_a_grid_that_is_probably_a_mistake_gets_the_right_spelling(run, axis, command, advice):
+    ('v="a,b",c', "{v}", r'"a\,b",c'), ("v=[1,2", "{v}", "v:=VALUES"), ("v=1e-5:1e-2:10", "{v}", "has only one value"),
+    ("v=a, b", "{v}", "with a space"), ("v=$HOME/a", "{v}", "not expanded"), ("v=a,~/b", "{v}", "not expanded"),
+    ("LR=1", "--lr={lr}", "Did you mean {LR}?"), ("seed=1", "{seed} {sede}", "--grid 'text:={sede}'"),
+    ("lr=1", "{rate}", "Did you mean {lr}?"), ("v=1", "{v} out_{v:.3f}", "has no format"),
+    ("v=1", "--{v}={seed}", "add --grid seed=VALUES")])
+def test_a_grid_that_is_probably_a_mistake_is_refused_with_the_right_spelling(run, axis, command, advice):
+    done = run("run", "--dry-run", "--grid", axis, "--", "echo", command, text=True)
+    assert done.returncode == 2 and advice in done.stderr
+
+
+def test_refused_text_has_a_literal_spelling(run):
+    tasks = plan(run, "--grid", "v:=[a, $HOME]", "--grid", "text:={v:.3f}", command=["echo", "{v}", "{text}"])
+    assert [task["command"][1:] for task in tasks] == [["[a", "{v:.3f}"], [" $HOME]", "{v:.3f}"]]
+
+
+@pytest.mark.parametrize("axis, command, advice", [
+    ("v=--amp,", "{v}", "write {v?}"), ("v=a,", "--x={v?}", "argument of its own"),
+    ("v=1", "{v}/{epoch}.pt", "no parameter for {epoch}")])
+def test_text_that_is_passed_as_written_may_get_a_warning(run, axis, command, advice):
     done = run("run", "--dry-run", "--grid", axis, "--", "echo", command, text=True)
     assert done.returncode == 0 and advice in done.stderr
 
 
 @pytest.mark.parametrize("axis, command", [
     (r"v=[1\,2],[3]", "{v}"), ("v=1:1", "{v}"), ("v=--amp,", "{v?}"), ("v=1", "{v} ${HOME} {1..3} {} {print}"),
-    ("v=1", "print(f'{x}', {v})")])
+    ("v=1", "print(f'{x} {v:.3f}', {v})"), ("v=${model.dim}", "a={v:{v}} b={v:0.1}")])
 def test_a_grid_that_means_what_it_says_gets_no_warning(run, axis, command):
     assert run("run", "--dry-run", "--grid", axis, "--", "echo", command, text=True).stderr == ""
 
@@ -181,7 +207,7 @@ def test_an_optional_placeholder_leaves_out_an_empty_argument(run):
 @pytest.mark.parametrize("content, values, warning", [
     (b'v\n""\nmixup\n', ["", "mixup"], "write {v?}"), (b",v\n0,\n1,mixup\n", ["", "mixup"], "write {v?}"),
     (b"v,n\na,1\n,\nb,2\n", ["a", "b"], 'line 3 has only empty cells. Such rows were skipped. To keep one, write ""'),
-    (b"v\na\n\nb\n", ["a", "b"], "line 3 is blank"), (b'{"v": [1, 2]}', ["[1, 2]"], "it is one task")])
+    (b"v\na\n\nb\n", ["a", "b"], "line 3 is blank")])
 def test_no_row_of_a_file_is_dropped_silently(run, content, values, warning):
     done = run("run", "--dry-run", "--json", "--grid-file", "-", "--", "echo", "{v}", input=content, check=True)
     assert [task["values"]["v"] for task in json.loads(done.stdout)["tasks"]] == values

@@ -18,6 +18,12 @@ def test_a_grid_file_is_refused(run, head, row, count, message):
     assert done.returncode == 2 and message in done.stderr
 
 
+@pytest.mark.parametrize("words", [["submit", "--each-line", "-", "--", "true"], ["map", "builtins:len"]])
+def test_a_list_with_too_many_lines_is_refused(run, words):
+    done = run.command("prlimit", f"--as={150 << 20}", run.gpl, *words, input=b"7\n" * 10_000_001)
+    assert done.returncode == 2 and b"more than 10000000 lines" in done.stderr
+
+
 @pytest.mark.parametrize("head, row, end", [('a\n"x\ny"\n', "1\n", "42\n"), ("[", '{"a":1},', '{"a":42}]')],
                          ids=["csv", "json"])
 def test_metrics_keep_only_the_needed_records(run, head, row, end):

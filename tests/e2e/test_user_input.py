@@ -57,25 +57,30 @@ def test_a_trailing_space_is_kept(peer, run):
     assert done.stdout == b"[0] <a >\n"
 
 
-def test_map_reads_nan_and_names_broken_lines(run):
+def test_map_reads_nan_and_refuses_broken_lines(run):
     (run.work / "f.py").write_text("def f(x):\n    assert x != 'bad'\n    return type(x).__name__\n")
-    records = ENCODINGS["powershell"]('{"loss": NaN}\n\n{"loss": 0.\nNaN\nbad\n')
+    records = ENCODINGS["powershell"]('{"loss": NaN}\n\nFalse\nNaN\nbad\n')
     done = run("map", "f.py:f", input=records)
-    assert (done.returncode, lines(done.stdout)) == (1, ['"dict"', '"str"', '"str"', "null"])
-    for message in (b"invalid JSON in line 3", b"skipped 1 blank line (line 2)", b"gpl: line 5: AssertionError"):
+    assert (done.returncode, lines(done.stdout)) == (1, ['"dict"', '"bool"', '"str"', "null"])
+    for message in (b"skipped 1 blank line (line 2)", b"gpl: line 5: AssertionError"):
         assert message in done.stderr
-    strict = run("map", "--strict", "f.py:f", input=records)
-    assert (strict.returncode, strict.stdout) == (2, b"") and b"line 3" in strict.stderr
+    broken = run("map", "f.py:f", input=b'[1]\n{"loss": 0.\n')
+    assert (broken.returncode, broken.stdout) == (2, b"") and b"invalid JSON in line 2" in broken.stderr
+
+
+def test_call_takes_pythons_constants_and_refuses_broken_json(run):
+    done = succeed(run, "call", "builtins:dict", "a=False", "b=True", "c=None", 'd="None"', 'e="[1,"')
+    assert json.loads(done.stdout) == {"a": False, "b": True, "c": None, "d": "None", "e": "[1,"}
+    broken = run("call", "builtins:dict", "e=[1,", text=True)
+    assert broken.returncode == 2 and """write 'e="[1,"'""" in broken.stderr
 
 
 @pytest.mark.parametrize("words, warning", [
     (["run", "--env", ".env", "--", "true"], "use --env-file"),
     (["run", "--env", "A = 1", "--", "true"], "not a usual variable name"),
-    (["call", "builtins:dict", "augment=False"], "write false"),
-    (["call", "builtins:str", "{'a': 1}"], "is not valid JSON"),
     (["run", "--time=90", "--", "true"], "--time-limit 90m"),
     (["submit", "--dependency=afterok:1", "--", "true"], "did you mean --after?"),
-    (["run", "crlf.sh"], "gpl run -- ./crlf.sh"),
+    (["run", "crlf.sh"], "Write: ./crlf.sh"),
     (["run", "pasted.sbatch"], "a curly quote"),
 ])
 def test_a_likely_mistake_is_named(run, words, warning):
@@ -212,6 +217,6 @@ def test_ignore_rules_that_cannot_match_are_named(run):
 
 
 def test_map_names_pasted_markup_and_keeps_trailing_spaces(run):
-    assert b"lines 1 and 3 (--strict)" in run("map", "--strict", "builtins:len", input=b"```json\n{}\n```\n").stderr
+    assert b"lines 1 and 3" in run("map", "builtins:len", input=b"```json\n{}\n```\n").stderr
     done = succeed(run, "map", "--strict", "builtins:len", input=b"#tag\nab \n")
     assert done.stdout == b"4\n3\n"
