@@ -171,7 +171,7 @@ def test_a_link_keeps_its_filters_in_a_new_tab_and_has_no_token(page, lab):
 
 def test_an_array_shows_its_progress_and_the_log_of_a_failed_task(page, lab):
     page.visit(f"/jobs/{lab.jobs.array}")
-    page.wait_for(".card", "4 of 4 ended", "3 succeeded", "1 failed", "GPL_TASK_ID=3")
+    page.wait_for(".card", "4 of 4 ended", "3 succeeded", "1 failed", "3failed (1)")
     page.wait(lambda: page.texts(".log") == ["output of 3"])
     assert page.texts(".heading .badge")[0] == "1 of 4 tasks failed"
     assert f"gpl rerun --failed {lab.jobs.array}" in page.texts(".command code")
@@ -444,9 +444,8 @@ def test_a_comparison_finds_its_metrics_and_draws_only_curves(lab, page):
     assert page.evaluate(keys, ".comparison tr:not(:first-child)") == page.evaluate(keys, ".legend")
     assert "0.75" in page.texts("td.number")
     page.click("history.json")
-    page.wait(lambda: page.texts("figcaption") == ["error"] and page.texts("td.array"))
-    page.emulate(PHONE)
-    page.wait_until("document.querySelector('td.array').offsetWidth < 200")
+    page.wait(lambda: page.texts("figcaption") == ["error"] and "error.last" in page.texts("th"))
+    assert "error" not in page.texts("th")
 
 
 def test_a_task_shows_its_own_outcome_while_another_runs(lab, page):

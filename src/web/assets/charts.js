@@ -119,18 +119,19 @@ export class Charts {
    * A chart with two numeric axes.
    * @param {string} title Together with the axis, it identifies the chart.
    * @param {string} axis The name of the horizontal axis.
-   * @param {{name: string, points: {y: unknown}[]}[]} series A point is {x, y}; a null y is a gap.
+   * @param {{name: string, points: {x: number, y: unknown}[]}[]} series A null y is a gap.
    * @param {boolean} isLogarithmic
    */
   curves(title, axis, series, isLogarithmic) {
     const text = color("muted");
+    const precision = series.every(({points}) => points.every(({x}) => Number.isInteger(x))) ? 0 : undefined;
     const canvas = this.draw(`${title} ${axis}`, series.map(({name, points}, index) => ({
       label: printable(name), data: points, ...lineStyle(index),
-      pointRadius: points.length < 20 ? 2 : pointRadii(points.map(({y}) => y)),
+      pointRadius: series.every((each) => each.points.length < 20) ? 2 : pointRadii(points.map(({y}) => y)),
     })), {
       animation: false, maintainAspectRatio: false, interaction: {mode: "nearest", intersect: false},
       scales: {
-        x: {type: "linear", grid: {display: false}, ticks: {color: text, maxRotation: 0, callback: axisLabel},
+        x: {type: "linear", grid: {display: false}, ticks: {color: text, maxRotation: 0, precision, callback: axisLabel},
           title: {display: true, text: axis, color: text}},
         y: {type: isLogarithmic ? "logarithmic" : "linear", grid: {color: color("border"), drawBorder: false},
           ticks: {color: text, maxTicksLimit: 6, callback: axisLabel}},

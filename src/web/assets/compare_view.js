@@ -23,7 +23,6 @@ const NO_RUNS = "none";
 const NUMBER = /^([-+]?(\.?\d.*|nan|inf(inity)?))?$/i;
 // A name may contain spaces.
 const SEPARATORS = /\s*,[\s,]*|(?<=^[\d\s,.-]+)\s+/g;
-const LONG_ARRAY = /^\[.{24}/s;
 
 /**
  * A text field that takes effect on Enter or when it loses the focus.
@@ -44,7 +43,7 @@ function sortHeader(name, style = "") {
 
 /**
  * @param {Row} row
- * @param {string[]} styles By column.
+ * @param {(string | null)[]} styles By column. Null hides it.
  * @param {string[]} plotted
  * @param {number} series The index of the run's curves, or -1.
  */
@@ -52,23 +51,26 @@ function tableRow({id, cells, problem}, styles, plotted, series) {
   const isPlotted = plotted.includes(id);
   const toggled = isPlotted ? plotted.filter((each) => each !== id) : [...plotted, id];
   return h("tr", {key: id},
-    h("td", {}, runLink(id), " ", series >= 0 && seriesKey(series),
-      problem && h("span", {title: problem}, badge("failed", "incomplete"))),
-    cells.map((cell, at) => h(`td${LONG_ARRAY.test(cell) ? ".array" : styles[at]}`, {title: cell}, cell || "-")),
     h("td", {}, h("button", {
       "aria-label": `Plot ${id}`, "aria-pressed": String(isPlotted),
       disabled: toggled.length > MAX_PLOTTED_RUNS, onclick: () => setParameters({plot: toggled.join(",") || NO_RUNS}),
-    }, "Plot")));
+    }, "Plot"), " ", runLink(id), " ", series >= 0 && seriesKey(series),
+    problem && h("span", {title: problem}, badge("failed", "incomplete"))),
+    cells.map((cell, at) => styles[at] !== null && h(`td${styles[at]}`, {title: cell}, cell || "-")));
 }
 
 /** @param {Comparison} data @param {string[]} plotted @param {Run[]} drawn */
 function tableCard({columns, rows, total}, plotted, drawn) {
   const offset = Number(parameter("offset"));
-  const styles = columns.map((_, at) => rows.every(({cells}) => NUMBER.test(cells[at])) ? ".number" : "");
+  const matches = (/** @type {number} */ at, /** @type {RegExp} */ form) =>
+    rows.every(({cells}) => form.test(cells[at]));
+  // An array is shown by its curve and its last element.
+  const styles = columns.map((name, at) =>
+    columns.includes(`${name}.last`) && matches(at, /^(\[|$)/) ? null : matches(at, NUMBER) ? ".number" : "");
   return h("section.card", {},
     h("div.comparison", {}, h("table", {},
-      h("thead", {}, h("tr", {}, sortHeader("job"), columns.map((name, at) => sortHeader(name, styles[at])),
-        h("th", {scope: "col"}, "shown"))),
+      h("thead", {}, h("tr", {}, sortHeader("job"),
+        columns.map((name, at) => styles[at] !== null && sortHeader(name, styles[at])))),
       h("tbody", {}, rows.map((row) => tableRow(row, styles, plotted, drawn.findIndex(({id}) => id === row.id)))))),
     h("nav.toolbar", {"aria-label": "Pages"},
       note(rows.length < total && `${offset + 1} to ${offset + rows.length} of `, counted(total, "run"),

@@ -42,7 +42,8 @@ function overview(job, task) {
     job.readable && commands(
       isActive(job) ? ["logs", "-f", target(job)] : ["logs", target(job)],
       job.state === "held" && ["release", job.job],
-      hasFailedTasks(job) ? ["rerun", "--failed", job.job] : [isActive(job) ? "cancel" : "rerun", job.job]));
+      hasFailedTasks(job) ? ["rerun", "--failed", job.job] :
+        [isActive(job) ? "cancel" : "rerun", task ? target(job) : job.job]));
 }
 
 /** @param {Job} job @param {import("./dom.js").Content} rows */
