@@ -80,7 +80,7 @@ def test_call_takes_pythons_constants_and_refuses_broken_json(run):
     (["run", "--env", "A = 1", "--", "true"], "not a usual variable name"),
     (["run", "--time=90", "--", "true"], "--time-limit 90m"),
     (["submit", "--dependency=afterok:1", "--", "true"], "did you mean --after?"),
-    (["run", "crlf.sh"], "Write: ./crlf.sh"),
+    (["run", "crlf.sh"], "gpl run -- ./crlf.sh"),
     (["run", "pasted.sbatch"], "a curly quote"),
 ])
 def test_a_likely_mistake_is_named(run, words, warning):
