@@ -128,7 +128,7 @@ version that *gpl get* would download. A submitted file that the job has not cha
 count. If *--out* names the file, its second copy is read when the worker is gone.
 
 To find a file, gpl searches up to 16 jobs or 3,750 tasks for event files, and for names that
-end in *.json*, *.jsonl*, *.ndjson*, *.csv* or *.tsv*. If none has numbers, it tries the log.
+end in *.json*, *.jsonl*, *.ndjson*, *.csv* or *.tsv*. If none has numbers, it tries the first logs.
 It prints the pattern that it uses. In a pipe, it only suggests up to five patterns.
 
 ## Formats

@@ -31,7 +31,7 @@ class MetricsFileSearch {
   Session& session_;
   Done done_;
   std::vector<wire::AskTasks> ranges_;
-  std::size_t searched_ = 0;             ///< ranges; each counts again for its logs
+  std::size_t searched_ = 0;             ///< ranges; the first two count again for logs
   std::vector<wire::ResultFile> files_;  ///< the candidates in one range
   wire::AskTasks reading_;
   std::vector<std::string> candidates_;  ///< not yet read, the next one first

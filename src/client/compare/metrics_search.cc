@@ -115,7 +115,8 @@ void MetricsFileSearch::start(const std::vector<ChosenJob>& jobs) {
 }
 
 void MetricsFileSearch::list_next_range() {
-  if (!found_.empty() || searched_ == 2 * ranges_.size()) return done_(std::move(found_));
+  const std::size_t log_ranges = std::min<std::size_t>(ranges_.size(), 2);
+  if (!found_.empty() || searched_ == ranges_.size() + log_ranges) return done_(std::move(found_));
   reading_ = ranges_[searched_ % ranges_.size()];
   if (searched_++ >= ranges_.size()) {
     candidates_ = {wire::AskTasks::log_pattern};
