@@ -73,7 +73,10 @@ def description(peer, of):
             replies.read(5)  # the length and the format
             reply = unpack(replies)
     fields = reply[1][1][0][0][23]
-    tree, checkpoint = 3, 14
+    tree, checkpoint, sweep = 3, 14, 27
+    del fields[sweep:]
+    while len(fields) > checkpoint + 1 and not fields[-1]:  # defaults at the end are not encoded
+        fields.pop()
     fields[0][2].sort()  # the variables
     fields[tree], fields[checkpoint] = None, fields[checkpoint] and fields[checkpoint][:2] + fields[checkpoint][7:]
     return fields
