@@ -94,7 +94,8 @@ def test_skip_existing_runs_exactly_the_missing_points(run):
 
 def test_another_sweep_gets_directories_of_its_own(run):
     def sweep(text, *options):
-        ok(run, "run", *options, "--grid", "n=1", "--out", "model", "--", "sh", "-c", f"echo {text} $GPL_JOB_ID > model")
+        ok(run, "run", *options, "--grid", "n=1", "--out", "model", "--",
+           "sh", "-c", f"echo {text} $GPL_JOB_ID > model")
 
     sweep("a")
     sweep("a")
