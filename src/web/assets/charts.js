@@ -131,7 +131,8 @@ export class Charts {
     })), {
       animation: false, maintainAspectRatio: false, interaction: {mode: "nearest", intersect: false},
       scales: {
-        x: {type: "linear", grid: {display: false}, ticks: {color: text, maxRotation: 0, precision, callback: axisLabel},
+        x: {type: "linear", grid: {display: false},
+          ticks: {color: text, maxRotation: 0, precision, callback: axisLabel},
           title: {display: true, text: axis, color: text}},
         y: {type: isLogarithmic ? "logarithmic" : "linear", grid: {color: color("border"), drawBorder: false},
           ticks: {color: text, maxTicksLimit: 6, callback: axisLabel}},
