@@ -261,7 +261,7 @@ def source_of(name, *functions):
 
 
 JSON_SOURCES = {
-    "compare": ["comparison_output.cc"],
+    "compare": ["comparison_output.cc", "comparison_json"],
     "members": ["members.cc"],
     "run": ["run.cc", "format_run_report"], "submit": ["run.cc", "submit(Call"],
     "status": ["views/json.cc", "add_description", "job_json", "hold_json", "device_json", "peer_json", "cluster_json",

@@ -184,6 +184,11 @@ def test_versions_are_joined_and_the_newest_trainer_state_counts(node):
     assert losses(compare(node, job, "--sort", "loss")) == [0.1, 0.5]
 
 
+def test_a_csv_log_is_preferred_to_a_history_that_a_resume_has_cut(node):
+    job = with_directories(node, {"history.json": '{"loss": [0.4]}', "log.csv": "epoch,loss\n0,0.2\n1,0.4\n"})
+    assert compare(node, job, "--sort", "loss.min")["runs"][0]["metrics"]["loss.min"] == 0.2
+
+
 def test_a_terminal_shows_the_metrics_although_the_first_tasks_crashed(node):
     job = finish(node, "--grid", "kind=a,b,c,d,e,sgd,adam", "--", "sh", "-c",
                  """[ ${#0} != 1 ] && echo '{"score": '${#0}000} > result_$0.json""", "{kind}")

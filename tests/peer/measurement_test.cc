@@ -83,6 +83,14 @@ TEST_CASE("a GPU is idle only after an unbroken run of known, low readings") {
   CHECK(flags == "..i.......");
 }
 
+TEST_CASE("a resumed record keeps a GPU idle") {
+  JobMeter before({}, at_second(0), seconds(4));
+  for (const std::int64_t second : {2, 4, 6}) before.close_interval(at_second(second), one_card(0));
+  JobMeter after(before.record(), at_second(0), seconds(4));
+  after.close_interval(at_second(8), one_card(0));
+  CHECK(after.record().resources.idle.size() == 1);
+}
+
 TEST_CASE("a late measurement does not inflate the CPU rate") {
   JobMeter meter({}, at_second(0), seconds(60));
   meter.close_interval(at_second(3), {});

@@ -626,8 +626,12 @@ int get(Call& call) {
                            : follow_files(call, group, several, getting, [] { return false; });
     if (!signal.ok()) return complain_for("get", signal.error(), 1);
     if (signal.value() != 0) return 128 + signal.value();
-    for (const auto some : group.jobs | std::views::chunk(transfer::FetchScheduler::max_window))
-      get_jobs(*group.session, some, several, getting);
+    for (std::span<const client::ChosenJob> rest = group.jobs; !rest.empty();) {
+      const std::size_t count =
+          std::min<std::size_t>(rest.size(), transfer::FetchScheduler::max_window);
+      get_jobs(*group.session, rest.first(count), several, getting);
+      rest = rest.subspan(count);
+    }
   }
   return getting.finish();
 }

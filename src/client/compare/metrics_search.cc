@@ -35,6 +35,8 @@ std::size_t rank_metrics_name(const std::string& path) {
   const std::vector<std::string_view> hints =
       split("trainer_state metric history progress result score eval loss stats tfevents log", ' ');
   const std::string name = to_lower(last_name_of(path));
+  // Keras's history starts again with a resume, while its CSV log continues.
+  if (name == "history.json") return hints.size();
   for (std::size_t i = 0; i < hints.size(); ++i)
     if (name.find(hints[i]) != std::string::npos) return i;
   return std::string::npos;

@@ -82,9 +82,10 @@ PointKeys::PointKeys(const JobDescription& job, std::string_view lines) : job_(j
     for (const GridAxis& axis : grid->axes) {
       repeats_.emplace_back();
       seen.clear();
-      for (std::uint64_t row = 0;
-           const auto cells : axis.values | std::views::chunk(axis.names.size()))
-        count(row++, shell_words({cells.begin(), cells.end()}));
+      const std::size_t width = axis.names.size();
+      for (std::size_t row = 0; row < axis.values.size() / width; ++row)
+        count(row,
+              shell_words({std::from_range, std::span(axis.values).subspan(row * width, width)}));
     }
   if (job.has_lines) repeats_.emplace_back();
   for (std::uint64_t row = 0; const auto line = attempt::line_at(lines, row); ++row)

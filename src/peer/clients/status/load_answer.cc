@@ -116,9 +116,11 @@ class ResourcesAnswer : public AnsweringWith<LoadContext> {
       machines_[context().local.identity.peer] = std::move(*live);
     if (!session().caller().is_peer) choose_sources(*context().replicated.state(), *job);
     context().pool.ask(ticket(), monitor.store().loader(job->id, job->request),
-                       [this](const std::vector<wire::ResourceRecord>& records) {
-                         for (const wire::ResourceRecord& record : records)
+                       [this](std::vector<wire::ResourceRecord> records) {
+                         for (wire::ResourceRecord& record : records) {
+                           record.resources.idle.clear();  // only a live meter knows
                            machines_.try_emplace(record.resources.peer, record.resources);
+                         }
                          ask_each({sources_.begin(), sources_.end()}, request_, measurement_timeout,
                                   [this](const Said& said) { respond(said); });
                        });

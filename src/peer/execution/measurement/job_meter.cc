@@ -29,6 +29,7 @@ JobMeter::JobMeter(wire::ResourceRecord record, Instant since, Duration idle_aft
       idle_after_(idle_after),
       interval_start_(since),
       before_interval_(record_.resources.totals) {
+  for (const wire::IdleGpu& gpu : record_.resources.idle) idle_[gpu.device] = gpu.duration;
   if (!record_.resources.history.empty()) return;
   record_.resources.history_start = since;
   record_.resources.history_step = sample_interval;

@@ -58,6 +58,10 @@ JobMonitor::Job* JobMonitor::find_or_open(JobId id, const Fence& attempt, Instan
   wire::ResourceRecord record;
   for (wire::ResourceRecord& stored : store_.load(id, job.request))
     if (stored.resources.peer == deps_.local.identity.peer) record = std::move(stored);
+  // A GPU stays idle across a restart of the worker, but not into another attempt.
+  std::erase_if(record.resources.idle, [&](const wire::IdleGpu& gpu) {
+    return gpu.duration > posix::wall_clock() - started_at;
+  });
   record.request = job.request;
   record.resources.peer = deps_.local.identity.peer;
   record.resources.name = offer.name;

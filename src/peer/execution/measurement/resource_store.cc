@@ -89,7 +89,6 @@ void ResourceStore::erase(Key key) {
 
 void ResourceStore::save(JobId job, wire::ResourceRecord record) {
   record.resources.current.reset();
-  record.resources.idle.clear();
   const Key key{job, record.resources.peer};
   Entry& entry = insert(key, !record.resources.history.empty());
   entry.bytes = wire::encode(record);
