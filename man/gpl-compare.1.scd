@@ -182,7 +182,11 @@ count. Several values of one epoch are spread over it. Without such a column, th
 *index*, which counts the values.
 
 If the axis goes back, the run has resumed from a checkpoint. As in TensorBoard, the new values
-replace the earlier ones from that step on, also for *.min* and *.max*.
+replace the earlier ones from that step on, also for *.min* and *.max*. A column that returns to its
+first value, as in a second fold or phase, is not an axis, and all values count.
+
+A job of *gpl rerun --resume* has earlier values only in the files of its checkpoint. Otherwise, sorting
+by *.min* or *.max* gives exit code 1.
 
 ## Several files
 

@@ -179,7 +179,8 @@ failed attempt follow: 3 below the table, or 10 with _JOB_.
 ## Resource use
 
 For arrays, grids and sweeps, a table follows the details, with the state, machine, values and
-latest line of output of the first 1,000 selected tasks. See SWEEPS in *gpl*(1).
+latest line of output of the first 1,000 selected tasks. The name of a sweep with several jobs lists them without
+details. See SWEEPS in *gpl*(1).
 
 With _JOB_, the job's average CPU and GPU use and its peak memory are shown beside its
 reservation, during and after the run. A warning names each GPU that it holds without using

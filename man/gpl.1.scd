@@ -223,13 +223,14 @@ _NAME_
 # SWEEPS
 
 A sweep is a job with its reruns, unless they get another name, and with later jobs of its name
-that have *--skip-existing*. Any other job with the same name starts a new sweep. A point is the
+and directory that have *--skip-existing*. Any other job with the same name starts a new sweep. A point is the
 values of a grid's task, the line or file of a task, or else its number.
 
 In *gpl compare*, *get*, *wait*, *status*, *rerun* and *web*, and in *--after* with *ok* or *any*,
 _NAME_ selects the newest run of each point of its sweep. In *gpl cancel*, it selects all of the
 sweep's unfinished jobs. It means one job in other commands, in _NAME_._TASK_, and in a rerun with new
-tasks. *--data* _NAME_:_PATH_ refuses a sweep that has been extended. A name covers up to 256 jobs.
+tasks. *--data* _NAME_:_PATH_ and *--after* _NAME_*:each* refuse a sweep that has been extended. A job that was
+cancelled before it started replaces no earlier run. A name covers up to 256 jobs.
 
 A task of a grid is _pruned_ if its owner cancels it by its number. If another task succeeds, the
 pruned one fails neither the sweep nor the jobs that depend on it. *--data* leaves out its files, and

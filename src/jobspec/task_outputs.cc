@@ -70,7 +70,10 @@ class ExistingOutputs {
       // An interrupted or narrowed download leaves part of a directory or of a pattern's files.
       files_ = 0;
       (void)is_finished(directory);
-      return has_all(outputs_of_task(request_.job, task, {}, directory), files_ >= row.files);
+      if (!has_all(outputs_of_task(request_.job, task, {}, directory), files_ >= row.files))
+        return false;
+      if (points.has_other_recipe(row)) of_other_command_ = directory;
+      return true;
     });
   }
 
@@ -95,13 +98,17 @@ class ExistingOutputs {
   }
 
   void explain() {
+    if (!of_other_command_.empty())
+      request_.warnings.push_back(
+          "--skip-existing accepts results of another command or --env, such as " +
+          in_quotes(of_other_command_) + ". For a new sweep, pass a new --name");
     if (!ambiguous_.empty())
       request_.warnings.push_back(
           "--skip-existing ignores files that match the --out of several tasks, such as " +
           in_quotes(*ambiguous_.begin()) + ". Give each task a directory");
     if (!unfinished_.empty())
       request_.warnings.push_back(
-          "--skip-existing repeats the tasks that have a file from a failed run, such as " +
+          "--skip-existing repeats the tasks that have a file from an unfinished run, such as " +
           in_quotes(unfinished_));
   }
 
@@ -143,22 +150,24 @@ class ExistingOutputs {
   std::map<std::string, TaskId> claims_;
   std::set<std::string> ambiguous_;
   std::string unfinished_;
+  std::string of_other_command_;
   client::DeliveredFiles delivered_;
   std::uint64_t files_ = 0;
 };
 
-/// The first job of the caller's newest sweep with the request's name, or JobId{}.
+/// The first job of the caller's newest sweep with this name and directory, or JobId{}.
 JobId find_named_sweep(const JobRequest& request) {
   if (request.job.spec.name.empty()) return {};
   // If anything remains to be run, the submission reports an unreachable cluster.
   const client::Voice quiet(true);
   const auto session = cli::open_session(request.options, quiet);
   if (!session.ok()) return {};
+  const std::string here = cli::current_folder().value_or("");
   JobId sweep;
   for (const wire::JobSummary& job :
        client::list_jobs(*session.value(), {{wire::JobQuery::Which::all, {}, {}, false}}, false)
            .value_or({}))
-    if (job.name == request.job.spec.name) sweep = sweep_of(job);
+    if (job.name == request.job.spec.name && *job.folder == here) sweep = sweep_of(job);
   return sweep;
 }
 
@@ -253,14 +262,18 @@ Status settle_task_outputs(JobRequest& request, std::vector<std::string>& lines,
                            bool skips_existing) {
   const JobDescription job = with_grid_rows(request);
   if (skips_existing && job.spec.staging == StagingMode::none)
-    return Error{Code::invalid,
-                 "with --no-stage, gpl cannot tell a failed task's partial file from a result. "
-                 "Omit --no-stage, or repeat the failed tasks with 'gpl rerun --failed'"};
+    return Error{
+        Code::invalid,
+        "with --no-stage, gpl cannot distinguish a failed task's partial file from a result. "
+        "Omit --no-stage, or repeat the failed tasks with 'gpl rerun --failed'"};
   if (outputs_of_task(job, tasks_of(job.shape).first, lines).empty())
-    return skips_existing ? Error{Code::invalid,
-                                  "--skip-existing needs an --out that differs for each task, such "
-                                  "as 'out/{stem}.mp4'"}
-                          : success();
+    return skips_existing
+               ? Error{Code::invalid,
+                       grid_of(job) != nullptr
+                           ? "--skip-existing needs an --out that names each task's results"
+                           : "--skip-existing needs an --out that differs for each task, such "
+                             "as 'out/{stem}.mp4'"}
+               : success();
   std::map<std::string, TaskId> writers;
   ExistingOutputs existing(request);
   std::optional<client::PointRecord> points;

@@ -110,6 +110,16 @@ TEST_CASE("a pruned task fails its dependents only if no other task succeeds") {
   }
 }
 
+TEST_CASE("a pruned counterpart does not hide a failed one") {
+  NewCluster cluster;
+  cluster.add(array_of(2));
+  cluster.add(array_of(2));
+  cluster.add(after(array_of(2), {{job1, After::each}, {job2, After::each}}));
+  cluster.fine(command::Cancel{job1, task(1), {}, {}, false, true});
+  cluster.end_task(job2, 1, 7);
+  CHECK(exit_status(cluster.outcome(job3, TaskId{1})) == 125);
+}
+
 TEST_CASE(":each needs an array") {
   NewCluster cluster;
   cluster.add(array_of(2));

@@ -184,6 +184,13 @@ def test_versions_are_joined_and_the_newest_trainer_state_counts(node):
     assert losses(compare(node, job, "--sort", "loss")) == [0.1, 0.5]
 
 
+def test_large_numbers_are_not_times_and_only_a_loss_diverges(node):
+    job = with_directories(node, {"n_10000000/m.csv": "loss,best_loss\n1,inf\n", "n_20000000/m.csv": "loss\n2\n"},
+                           {"n_10000000/m.csv": "loss,best_loss\n3,3\n", "n_20000000/m.csv": "loss\n4\n"})
+    best = compare(node, job, "--metrics", "*/m.csv", "--sort", "n_10000000/loss")["runs"][0]
+    assert (best["metrics"]["n_10000000/loss"], best["metrics"]["n_20000000/loss"]) == (1, 2)
+
+
 def test_a_csv_log_is_preferred_to_a_history_that_a_resume_has_cut(node):
     job = with_directories(node, {"history.json": '{"loss": [0.4]}', "log.csv": "epoch,loss\n0,0.2\n1,0.4\n"})
     assert compare(node, job, "--sort", "loss.min")["runs"][0]["metrics"]["loss.min"] == 0.2
@@ -238,6 +245,7 @@ def test_each_series_has_its_own_axis(node):
         "step,global_step,loss\n0,0,9\n1,1,8\n0,2,7\n": {"loss": ("global_step", [[0, 9], [1, 8], [2, 7]])},
         "epoch,batch,loss\n0,0,9\n0,5,8\n1,0,7\n1,5,6\n": {"loss": ("epoch", [[0, 9], [0.5, 8], [1, 7], [1.5, 6]])},
         "Epoch,Loss\n1,9\n2,8\n3,1\n2,7\n": {"Loss": ("Epoch", [[1, 9], [2, 7]])},
+        "epoch,loss\n0,9\n1,1\n0,8\n1,5\n": {"loss": ("index", [[0, 9], [1, 1], [2, 8], [3, 5]])},
         "epoch,split,loss\n1,train,9\n1,val,8\n": {"train/loss": ("epoch", [[1, 9]]), "val/loss": ("epoch", [[1, 8]])},
         event(90, "loss", 9) + event(1, "val", 2) + event(99, "loss", 8): {
             "loss": ("step", [[90, 9], [99, 8]]), "val": ("step", [[1, 2]])}}

@@ -35,8 +35,11 @@ def test_a_name_covers_the_newest_run_of_each_point(run):
     assert list(results(run.work, "m.json")) == ["0_n=1", "0_n=9", "1_n=5", "1_n=7"]
     ok(run, "run", "--after", "s", "--", "true")
     assert b"consists of" in run("run", "--data", "s:m.json", "--", "true").stderr
+    assert b"consists of" in run("run", "--after", "s:each", "--array", "0-1", "--", "true").stderr
+    ok(run, "cancel", ok(run, "rerun", "s", "--grid", "n=1", "--hold"))
+    assert "1.0" in task_rows(run, "s")
     ok(run, "run", "--name", "s", "--grid", "n=2", *SCORE)
-    assert list(task_rows(run, "s")) == ["5.0"]
+    assert list(task_rows(run, "s")) == ["6.0"]
 
 
 def test_a_rerun_replaces_only_its_own_among_equal_lines(run):
@@ -104,3 +107,41 @@ def test_another_sweep_gets_directories_of_its_own(run):
     ok(run, "wait", ok(run, "rerun", "sgd"))
     ok(run, "get", "sgd")
     assert results(run.work, "model") == {"0_n=1": "a 2\n", "0_n=1@3": "b 3\n", "0_n=1@sgd": "a 5\n"}
+
+
+def test_a_sweep_with_hundreds_of_ranges_knows_its_failures(run):
+    assert run("run", "--name", "s", "--grid", "n=0:599", "--", "test", "{n}", "!=", "2").returncode == 1
+    ok(run, "wait", ok(run, "rerun", ",".join(f"1.{task}" for task in range(1, 600, 2))))
+    assert ok(run, "status", "-q", "--failed", "s") == "1.2"
+    ok(run, "wait", ok(run, "rerun", "--failed", "s", "--", "true"))
+    ok(run, "run", "--after", "s", "--", "true")
+
+
+def test_a_rerun_replaces_what_was_downloaded_after_its_submission(run):
+    command = ["--", "sh", "-c", "echo $GPL_JOB_ID > model"]
+    ok(run, "run", "--name", "s", "--grid", "n=1", *command)
+    ok(run, "wait", ok(run, "rerun", "s"))
+    ok(run, "get", "1")
+    ok(run, "get", "s")
+    assert results(run.work, "model") == {"0_n=1": "2\n"}
+
+
+def test_a_copied_project_keeps_its_results_and_repeats_its_failures(run):
+    def sweep(name, *options):
+        return run("run", "--name", name, "--grid", "n=0,1", "--out", "o", *options, "--",
+                   "sh", "-c", "echo $GPL_JOB_ID > o; exit {n}", cwd=run.base / "copy" if options else run.work)
+
+    sweep("a")
+    run.command("cp", "-a", run.work, run.base / "copy", check=True)
+    assert b"skipped 1 task " in sweep("a", "--skip-existing").stderr
+    sweep("b", "--quiet")
+    assert results(run.base / "copy", "o") == {"0_n=0": "1\n", "0_n=0@b": "3\n", "1_n=1": "2\n", "1_n=1@b": "3\n"}
+    assert list(task_rows(run, "a")) == ["2.1"]
+
+
+def test_the_best_value_of_a_resumed_job_is_not_guessed(run):
+    script = "mkdir -p out; [ -e out/seen ] && echo loss=5 || { echo loss=1; touch out/seen; exit 1; }"
+    assert run("run", "--name", "s", "--checkpoint", "out", "--", "sh", "-c", script).returncode == 1
+    ok(run, "wait", ok(run, "rerun", "--resume", "s"))
+    done = run("compare", "s", "--metrics", "stdout", "--sort", "loss.min")
+    assert done.returncode == 1 and b"lacks the values of job 1" in done.stderr

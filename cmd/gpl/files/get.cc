@@ -343,6 +343,7 @@ Result<artifact::Delivered> download_beside_sync(const wire::JobSummary& job,
   JobSpec spec;
   spec.command = job.command;
   files.set_program(client::program_of(spec));
+  files.set_sweep(*job.sweep);
   dev::SyncRecord synced = sync_record_of(job);
   if (!synced.load()) return files.bring(wanted, target, shows_progress, sparing);
   const posix::Fd announcement = synced.announce_download(target, wanted);
@@ -421,10 +422,15 @@ void get_job(ListedJob& listed, bool several, Getting& getting) {
   auto& [chosen, files, directories, spec, skipped] = listed;
   const wire::JobSummary& job = chosen.job;
   if (!files.ok()) return getting.fail(files.error());
-  if (const Status placed =
-          directories.place(files.value(), getting.target_of(getting.name_of(chosen), several),
-                            [&](const std::string& path) { return getting.selects(path); });
-      !placed.ok())
+  // The directories of skipped files must not appear empty.
+  std::set<std::string> unskipped;
+  for (const wire::ResultFile& file : files.value().listed())
+    if (skipped > 0) unskipped.insert(relative_path(file.path));
+  const auto is_wanted = [&, are_all = skipped == 0](const std::string& path) {
+    return are_all ? getting.selects(path) : unskipped.contains(path);
+  };
+  const std::string target = getting.target_of(getting.name_of(chosen), several);
+  if (const Status placed = directories.place(files.value(), target, is_wanted); !placed.ok())
     return getting.fail(placed.error());
   if (skipped > 0 && getting.has_target() && !getting.quiet())
     complain("skipping " + counted(skipped, "file") + " that --out has downloaded to " +
@@ -436,9 +442,9 @@ void get_job(ListedJob& listed, bool several, Getting& getting) {
     std::erase_if(entries,
                   [&](const artifact::Entry& file) { return synced.is_synced_copy(file); });
   const bool shows = !getting.quiet() && ::isatty(STDERR_FILENO) != 0;
-  const auto bring = [&](const auto& wanted, const std::string& target,
+  const auto bring = [&](const auto& wanted, const std::string& into,
                          const artifact::Sparing& sparing) {
-    return download_beside_sync(job, listed.files.value(), wanted, target, sparing,
+    return download_beside_sync(job, listed.files.value(), wanted, into, sparing,
                                 client::Voice(getting.quiet()), shows);
   };
   // The directories of skipped files must not appear empty, or count as a download.

@@ -84,17 +84,6 @@ bool is_active_as_asked(const wire::JobSummary& job, const ParsedOptions& option
   return !job.ended_at && options.has(client::is_waiting(job) ? "queued" : "running");
 }
 
-/// The failed tasks among the chosen ones. The job must be listed with details.
-std::vector<TaskRange> failed_among(const client::ChosenJob& chosen) {
-  std::vector<TaskRange> failed;
-  for (const TaskRange& range : chosen.job.failed_tasks) {
-    const TaskRange among = chosen.tasks.value_or(range);
-    const TaskRange both{std::max(range.first, among.first), std::min(range.last, among.last)};
-    if (both.first <= both.last) failed.push_back(both);
-  }
-  return failed;
-}
-
 /// Of arrays that are there for having failed, the tasks that did.
 int print_selector(client::Session& session, const std::vector<client::ChosenJob>& jobs,
                    const ParsedOptions& options) {
@@ -110,7 +99,7 @@ int print_selector(client::Session& session, const std::vector<client::ChosenJob
     if (!close.ok()) return complain_of_answer(close.error(), session);
     std::uint64_t named = 0;
     for (const wire::JobSummary& same : close.value())
-      for (const TaskRange& tasks : failed_among({same, among})) {
+      for (const TaskRange& tasks : client::failed_among(same.failed_tasks, among)) {
         chosen.push_back({choice.job, tasks});
         named += tasks.count();
       }
@@ -151,8 +140,9 @@ int show_some(client::Session& session, const Call& call) {
   std::vector<client::ChosenJob> matches;
   for (client::ChosenJob& chosen : all.value()) {
     wire::JobSummary& job = chosen.job;
-    const bool has_failed = client::has_failed(job) &&
-                            (!chosen.tasks || job.tasks == 1 || !failed_among(chosen).empty());
+    const bool has_failed =
+        client::has_failed(job) && (!chosen.tasks || job.tasks == 1 ||
+                                    !client::failed_among(job.failed_tasks, chosen.tasks).empty());
     if (asks_for_state(options) && !(options.has("failed") && has_failed) &&
         !is_active_as_asked(job, options))
       continue;
@@ -254,6 +244,9 @@ int show_jobs(client::Session& session, const ParsedOptions& options) {
     }
     return print(to_text({{"schema", 1}, {"jobs", std::move(list)}}));
   }
+  const std::string task_table = client::task_status_text(tasks.value(), terminal_width());
+  if (jobs.size() > 1 && options.rest == std::vector{jobs.front().name})
+    return print(client::job_history_text(jobs, screen(), false) + task_table);
   const Instant now = posix::wall_clock();
   std::string text;
   for (std::size_t i = 0; i < jobs.size(); ++i) {
@@ -264,7 +257,7 @@ int show_jobs(client::Session& session, const ParsedOptions& options) {
         waits[i]);
     text += client::format_grid_status(session, jobs[i]);
   }
-  const int code = print(text + client::task_status_text(tasks.value(), terminal_width()));
+  const int code = print(text + task_table);
   if (jobs.size() == 1 && jobs.front().failed > 0)
     client::say_left_behind(session, jobs.front().id, client::Voice(false));
   return code;

@@ -28,8 +28,10 @@ void record_users_data(const std::vector<std::string>& paths);
 class DeliveredFiles {
  public:
   bool contains(const artifact::Entry& file) { return has(file, "") || has(file, "-"); }
-  /// Whether it came from an array task that had not succeeded.
-  bool is_unfinished(const artifact::Entry& file) { return has(file, "-") && !has(file, ""); }
+  /// Whether it, or the file of which it is a copy, came from an array task that had not succeeded.
+  bool is_unfinished(const artifact::Entry& file) {
+    return (has(file, "-") || has(file, "C")) && !has(file, "");
+  }
   bool has_users_data(const artifact::Entry& file) { return has(file, "U"); }
   /// Whether a job of this program delivered it. See `program_of`.
   bool is_from(const artifact::Entry& file, const std::string& program) {

@@ -57,6 +57,8 @@ class JobFiles {
   const JobFiles* source();
   /// Downloads are recorded as results of this program. See `program_of`.
   void set_program(std::string program) { program_ = std::move(program); }
+  /// Unchanged downloads of the jobs since this one are replaced, however recent they are.
+  void set_sweep(JobId first_job) { sweep_ = first_job; }
   /// Removes the other files from the list. `is_kept` sees each file once, in order.
   void keep_only(const std::function<bool(const wire::ResultFile&)>& is_kept);
 
@@ -133,7 +135,8 @@ class JobFiles {
                                        artifact::Sparing sparing, const DownloadRecord& record);
   void record_downloaded(const Selection& selection, const artifact::Delivered& delivered,
                          DownloadRecord* origins);
-  void allow_replacing_damaged(const std::string& target, artifact::Sparing& sparing) const;
+  void allow_replacing(const Selection& selection, const std::string& target,
+                       artifact::Sparing& sparing) const;
 
   Session& session_;
   JobId job_;
@@ -144,6 +147,7 @@ class JobFiles {
   std::vector<wire::ResultFile> removed_;
   std::optional<std::shared_ptr<const JobFiles>> source_;
   std::string program_;
+  JobId sweep_;
   int caught_signal_ = 0;
   bool is_array_ = false;
   std::map<std::string, std::string> notices_;

@@ -37,6 +37,9 @@ inline bool is_waiting(const wire::JobSummary& job) {
 
 /// A job that a person ended by Ctrl-C has not.
 bool has_failed(const wire::JobSummary& job);
+/// The parts of JobSummary::failed_tasks that are among `tasks`.
+std::vector<TaskRange> failed_among(const std::vector<TaskRange>& failed,
+                                    std::optional<TaskRange> tasks);
 /// Its tasks that failed, and those that were cancelled for that.
 std::uint64_t count_to_run_again(const wire::JobSummary& job);
 

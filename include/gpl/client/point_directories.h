@@ -37,6 +37,10 @@ class PointRecord {
   PointRecord(std::string target, const JobDescription& job, JobId sweep);
 
   JobId sweep() const { return JobId{sweep_.first_job}; }
+  /// Whether the row's results are known to come from another command or --env.
+  bool has_other_recipe(const Row& row) const {
+    return row.point != 0 && row.sweep.recipe != sweep_.recipe;
+  }
   /// The directories with results of the task's point. Those of an earlier sweep with the same
   /// command count only if `skips_existing`.
   Rows find(TaskId task, bool skips_existing) const;

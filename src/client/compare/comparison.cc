@@ -9,6 +9,8 @@
 #include <utility>
 
 #include "client/compare/run_columns.h"
+#include "gpl/artifact/checkpoint_paths.h"
+#include "gpl/core/job_paths.h"
 #include "gpl/core/out_of_memory.h"
 #include "gpl/core/short_list.h"
 #include "gpl/views/metrics_file.h"
@@ -108,6 +110,18 @@ struct RunSortKey {
   }
 };
 
+/// The job that the run resumes, if its metrics did not come with the checkpoint. Otherwise
+/// JobId{}.
+JobId unread_predecessor(const ComparedRun& run) {
+  const CheckpointWish* checkpoint = run.job->description->checkpoint.get();
+  const std::string& path = run.row.metrics.path;
+  if (checkpoint == nullptr || !*checkpoint->resumes || run.row.metrics.values.empty() ||
+      (!path.empty() && path != wire::AskTasks::log_pattern &&
+       artifact::covers(*checkpoint, stored_path(path))))
+    return {};
+  return *checkpoint->rerun_of;
+}
+
 void sort_runs(Comparison& table, const ComparisonColumn& column, const ComparisonOptions& options,
                RunMessages& warnings) {
   using Rank = RunSortKey::Rank;
@@ -135,6 +149,12 @@ void sort_runs(Comparison& table, const ComparisonColumn& column, const Comparis
                      (metrics.path.empty() ? "it" : metrics.path) + " has no value for " +
                          column.key + " at its end",
                      warnings);
+    if (const JobId earlier = unread_predecessor(table.runs[i]);
+        earlier != JobId{} && metrics.problem.empty() &&
+        (column.key.ends_with(".min") || column.key.ends_with(".max")))
+      metrics.problem = column.key + " lacks the values of " + name_of_job(earlier) +
+                        ", which it resumes, because the checkpoint does not hold them. Check that "
+                        "job's values too";
     if (keys[i].rank == Rank::text && metrics.problem.empty())
       metrics.problem = column.key + " is " + in_quotes(keys[i].text) + ", which is not a number";
   }

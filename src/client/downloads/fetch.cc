@@ -317,14 +317,21 @@ JobFiles::Selection JobFiles::select(const std::vector<artifact::Entry>& wanted)
   return selection;
 }
 
-/// Otherwise a damaged file would be taken for the user's edit, and be spared.
-void JobFiles::allow_replacing_damaged(const std::string& target,
-                                       artifact::Sparing& sparing) const {
+/// Otherwise a damaged file, or one from an earlier run, would be taken for the user's edit.
+void JobFiles::allow_replacing(const Selection& selection, const std::string& target,
+                               artifact::Sparing& sparing) const {
   if (sparing.replaceable.empty()) sparing.replaceable_at = posix::wall_clock();
   for (const auto& [path, id] : damaged_)
     if (struct stat status{}; ::lstat(joined({target, path}, "/").c_str(), &status) == 0 &&
                               id == FileId(status.st_dev, status.st_ino))
       sparing.replaceable.push_back(path);
+  if (sweep_ != JobId{}) {
+    const DownloadRecord record(target);
+    for (const WantedFile& file : selection.files)
+      if (const auto origin = record.origin_of(file.path);
+          origin && sweep_ <= origin->job && origin->job < job_)
+        sparing.replaceable.push_back(file.path);
+  }
   std::ranges::sort(sparing.replaceable);
 }
 
@@ -367,7 +374,7 @@ Result<artifact::Delivered> JobFiles::bring(const std::vector<artifact::Entry>& 
   files.reserve(selection.files.size());
   for (const WantedFile& file : selection.files) files.push_back(entry_of(*file.listed, file.path));
   artifact::Sparing rules = sparing;
-  allow_replacing_damaged(target, rules);
+  allow_replacing(selection, target, rules);
   KnownFiles known(*this);
   known.apply_to(rules);
   const std::vector<std::string> task_directories =

@@ -94,7 +94,9 @@ PointRecord::Rows PointRecord::find(TaskId task, bool skips_existing) const {
   const Grid& grid = *grid_of(job_);
   const bool is_repeat =
       static_cast<std::size_t>(std::ranges::count(point, '\0')) > parameter_names(grid).size();
-  for (auto [at, end] = unrecorded_.equal_range(telling_name(grid, task)); at != end; ++at)
+  std::string name = telling_name(grid, task);
+  if (unrecorded_.contains(name + "@" + job_.spec.name)) name += "@" + job_.spec.name;
+  for (auto [at, end] = unrecorded_.equal_range(name); at != end; ++at)
     if (!rows_.contains(at->second) && (!is_repeat || at->second == task_directory(grid, task)))
       found.emplace_back(at->second, Row());
   return found;
@@ -102,9 +104,13 @@ PointRecord::Rows PointRecord::find(TaskId task, bool skips_existing) const {
 
 std::string PointRecord::choose(TaskId task, JobId job) const {
   const std::string usual = task_directory(*grid_of(job_), task);
-  // A new sweep does not take over an unknown directory that has another number.
+  // An unknown directory may hold an earlier sweep's results, which a new name must not replace.
   for (const auto& [name, row] : find(task, false))
-    if (row.point != 0 || name == usual || sweep_.first_job != job.value) return name;
+    if (std::error_code error;
+        row.point != 0 || sweep_.first_job != job.value || name.contains('@') ||
+        (name == usual &&
+         (sweep_.name == 0 || std::filesystem::is_empty(target_ + "/" + name, error))))
+      return name;
   const auto is_free = [&](const std::string& name) {
     struct stat status = {};
     return !rows_.contains(name) && ::lstat((target_ + "/" + name).c_str(), &status) != 0;

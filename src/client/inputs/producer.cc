@@ -8,6 +8,7 @@
 #include "gpl/artifact/checkpoint_paths.h"
 #include "gpl/client/fetch.h"
 #include "gpl/client/job_choice.h"
+#include "gpl/client/text_table.h"
 #include "gpl/core/grid.h"
 #include "gpl/core/job_paths.h"
 #include "gpl/core/text.h"
@@ -43,30 +44,44 @@ std::optional<JobDescription> describe_if_unsaved(Session& session, const wire::
 bool has_failed_already(const ChosenJob& producer) {
   const auto& [job, tasks] = producer;
   if (!tasks || job.cancelled > *job.pruned || job.failed_tasks.empty()) return true;
-  return std::ranges::any_of(job.failed_tasks, [&](const TaskRange& failed) {
-    return failed.first <= producer.tasks->last && producer.tasks->first <= failed.last;
-  });
+  return !failed_among(job.failed_tasks, tasks).empty();
 }
 
-/// An input comes from one job, and from those of which it repeats some tasks.
+/// Inputs and :each pair tasks by their numbers. These mean the same only in a job and in those of
+/// which it repeats some tasks.
 Status refuse_extended_sweep(Session& session, const std::string& name) {
   if (!is_job_name(name)) return success();
-  const auto runs = choose_jobs(session, {name}, {.details = true, .whole_sweep = true});
-  if (!runs.ok() || runs.value().size() < 2) return success();
-  const wire::JobSummary& newest = runs.value().back().job;
-  const auto has_same_tasks = [&](const ChosenJob& run) {
-    const std::optional<JobDescription>& job = run.job.description;
-    const Grid* grid = job ? grid_of(*job) : nullptr;
-    const Grid* own = grid_of(*newest.description);
-    return *newest.description->continues != JobId{} &&
-           (grid == nullptr || (own != nullptr && *grid == *own));
-  };
-  if (newest.name != name || !newest.description ||
-      std::ranges::all_of(runs.value(), has_same_tasks))
+  const auto runs = choose_jobs(session, {name}, {.whole_sweep = true});
+  if (!runs.ok() || runs.value().size() < 2 || runs.value().back().job.name != name)
     return success();
+  std::vector<ChosenJob> others = runs.value();
+  std::optional<Grid> first_grid;
+  for (JobId id = others.back().job.id; id != JobId{} && !others.empty();) {
+    const auto listed = list_jobs(session, ask_about(id).queries, true).value_or({});
+    if (listed.empty() || !listed.front().description) break;
+    const JobDescription& job = *listed.front().description;
+    const Grid grid = grid_of(job) != nullptr ? *grid_of(job) : Grid();
+    if (first_grid.value_or(grid) != grid) break;
+    first_grid = grid;
+    std::erase_if(others, [&](const ChosenJob& run) { return run.job.id == id; });
+    id = *job.continues < id ? *job.continues : JobId{};
+  }
+  if (others.empty()) return success();
   return Error{Code::unsupported, "the sweep " + in_quotes(name) + " consists of " +
-                                      selector_of(runs.value()) +
-                                      ". Pass --data JOB:PATH=NAME for each job"};
+                                      shortened(selector_of(runs.value()), 200) +
+                                      ". Name each of these jobs by its number"};
+}
+
+/// Drops the ended runs of a sweep that let its dependents start. A dependency on their job would
+/// also cover its tasks that were repeated since.
+Status drop_satisfied_runs(Session& session, std::vector<ChosenJob>& runs) {
+  std::vector<ChosenJob> ended = runs;
+  std::erase_if(ended, [](const ChosenJob& run) { return !run.job.ended_at; });
+  const Result<std::vector<EndedChoice>> ends = wait_for(session, ended, std::nullopt);
+  if (!ends.ok()) return ends.error();
+  std::erase_if(runs, [](const ChosenJob& run) { return run.job.ended_at.has_value(); });
+  for (const EndedChoice* failure : failures_among(ends.value())) runs.push_back(failure->job);
+  return success();
 }
 
 }  // namespace
@@ -128,21 +143,18 @@ Status resolve_dependencies(Session& session, std::vector<Dependency>& after,
     }
     const std::string name = next != names.end() ? *next++ : "last";
     const bool is_for_all = dependency.after == After::ok || dependency.after == After::any;
-    const Result<std::vector<ChosenJob>> jobs =
-        choose_jobs(session, {name}, {.details = is_for_all, .whole_sweep = is_for_all});
+    Result<std::vector<ChosenJob>> jobs = choose_jobs(session, {name}, {.whole_sweep = is_for_all});
     const std::string option = "--after " + printable(name) + ": ";
     if (!jobs.ok()) return Error{jobs.error().code, option + jobs.error().message};
-    for (const ChosenJob& chosen : jobs.value()) {
-      const auto& [job, tasks] = chosen;
-      if (tasks && job.name != name)
+    const bool is_sweep = jobs.value().size() > 1 && jobs.value().front().job.name == name;
+    if (const Status usable = dependency.after == After::each ? refuse_extended_sweep(session, name)
+                              : is_sweep ? drop_satisfied_runs(session, jobs.value())
+                                         : success();
+        !usable.ok())
+      return Error{usable.error().code, option + usable.error().message};
+    for (const auto& [job, tasks] : jobs.value()) {
+      if (tasks && !is_sweep)
         return Error{Code::invalid, option + "a job can wait only for a whole job"};
-      // Later jobs of the sweep have repeated its other tasks, which may have failed.
-      if (tasks && job.ended_at && !has_failed_already(chosen)) continue;
-      if (*job.pruned == job.tasks &&
-          std::ranges::any_of(jobs.value(), [&](const ChosenJob& other) {
-            return other.job.name == name && other.job.succeeded > 0;
-          }))
-        continue;
       if (!std::ranges::contains(after, Dependency{job.id, dependency.after}))
         after.push_back({job.id, dependency.after});
     }

@@ -68,6 +68,17 @@ std::uint64_t count_to_run_again(const wire::JobSummary& job) {
   return job.failed + (job.status.reason == JobReason::max_failures ? job.cancelled : 0);
 }
 
+std::vector<TaskRange> failed_among(const std::vector<TaskRange>& failed,
+                                    std::optional<TaskRange> tasks) {
+  std::vector<TaskRange> common;
+  for (const TaskRange& range : failed) {
+    const TaskRange among = tasks.value_or(range);
+    const TaskRange both{std::max(range.first, among.first), std::min(range.last, among.last)};
+    if (both.first <= both.last) common.push_back(both);
+  }
+  return common;
+}
+
 bool has_failed(const wire::JobSummary& job) {
   if (job.tasks > 1 && job.cancelled == 0) return job.failed > 0;
   return job.failed > 0 && job.outcome != Outcome(Signalled{SIGINT, false}) &&
@@ -269,7 +280,8 @@ Result<std::vector<ChosenJob>> choose_jobs(Session& session, const std::vector<s
     if (scope.missing == nullptr && !missing.empty()) return missing.front();
     for (wire::JobSummary& job : jobs.value()) {
       const auto ranges = tasks_chosen(selector.value(), job.id);
-      if (ranges.size() > at_a_time) job.failed_tasks = {};  // thousands of copies of thousands
+      // Thousands of copies of thousands would be too much, so only the first gets them all.
+      const std::vector<TaskRange> failed = job.failed_tasks;
       for (std::optional<TaskRange> tasks : ranges) {
         if (tasks && job.description) {
           const std::vector<TaskRange> own = tasks_among(job.description->shape, *tasks);
@@ -281,6 +293,10 @@ Result<std::vector<ChosenJob>> choose_jobs(Session& session, const std::vector<s
           }
           tasks = {own.front().first, own.back().last};
         }
+        if (ranges.size() > at_a_time &&
+            chosen.lower_bound({job.id, std::nullopt}) !=
+                chosen.lower_bound({JobId{job.id.value + 1}, std::nullopt}))
+          job.failed_tasks = failed_among(failed, tasks);
         chosen.try_emplace({job.id, tasks}, ChosenJob{job, tasks});
       }
     }

@@ -44,7 +44,13 @@ Result<std::vector<ChosenJob>> choose_newest_runs(std::vector<wire::JobSummary>&
                                                   const std::vector<std::string>& values) {
   std::vector<ChosenJob> chosen;
   std::unordered_set<std::string> later;
-  for (std::size_t i = jobs.size(); i-- > 0;) {
+  // A job that was cancelled before it started has no runs to replace earlier ones with.
+  std::vector<std::size_t> order(std::from_range,
+                                 std::views::iota(0UZ, jobs.size()) | std::views::reverse);
+  std::ranges::stable_partition(order, [&](std::size_t i) {
+    return jobs[i].started_at || jobs[i].cancelled < jobs[i].tasks;
+  });
+  for (const std::size_t i : order) {
     std::optional<JobDescription>& job = jobs[i].description;
     // The command reports that it may not read the job.
     if (!job || jobs.size() == 1) {
@@ -57,16 +63,17 @@ Result<std::vector<ChosenJob>> choose_newest_runs(std::vector<wire::JobSummary>&
         return loaded.error();
     std::unordered_set<std::string> own;
     bool are_all = true;
-    const auto kept = tasks_not_repeated(*job, values[i], later, i > 0 ? &own : nullptr, are_all);
+    const auto kept =
+        tasks_not_repeated(*job, values[i], later, i != order.back() ? &own : nullptr, are_all);
     later.merge(own);
     // Each range gets a copy of the job.
     if (attached_values_path(*job) == attempt::grid_path)
       (*std::get<Array>(job->shape).grid)->axes.front().values = {};
     if (are_all) chosen.push_back({jobs[i], std::nullopt});
-    for (const TaskRange& tasks : kept | std::views::reverse)
+    for (const TaskRange& tasks : kept)
       if (!are_all) chosen.push_back({jobs[i], tasks});
   }
-  std::ranges::reverse(chosen);
+  std::ranges::stable_sort(chosen, {}, [](const ChosenJob& each) { return each.job.id; });
   return chosen;
 }
 
@@ -176,7 +183,7 @@ void SweepSearch::read_values() {
       const auto* piece = std::get_if<wire::FilePiece>(&response);
       if (piece == nullptr)
         return done_(Error{Code::not_found,
-                           "cannot tell which tasks of " + name_of_job(id) +
+                           "cannot determine which tasks of " + name_of_job(id) +
                                " were repeated, because its input files have expired or are "
                                "unreachable. Select the jobs by number"});
       values_.back() += piece->data;

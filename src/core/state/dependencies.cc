@@ -125,8 +125,8 @@ std::vector<UnblockedTasks> find_unblocked(const State& state, const JobRecord& 
                                                           alike.tasks.first, alike.tasks.last);
       alike.tasks.last = counterparts.last;
       is_decided = is_decided && counterparts.succeeded.has_value();
-      if (counterparts.succeeded == false) alike.unmet = &dependency;
-      alike.is_pruned = counterparts.are_pruned;
+      if (counterparts.succeeded == false && !counterparts.are_pruned) alike.unmet = &dependency;
+      alike.is_pruned = (alike.is_pruned || counterparts.are_pruned) && alike.unmet == nullptr;
     }
     if (is_decided || alike.unmet != nullptr) found.push_back(alike);
     next = TaskId{alike.tasks.last.value + 1};

@@ -30,8 +30,8 @@ Status add_singleton_dependencies(const State& state, JobRecord& job);
 /// Tasks whose After::each dependencies are decided.
 struct UnblockedTasks {
   TaskRange tasks;
-  const Dependency* unmet = nullptr;  ///< null: they may start. Points into the job's description
-  bool is_pruned = false;             ///< `unmet` is so because their counterparts were pruned
+  const Dependency* unmet = nullptr;  ///< Points into the job's description
+  bool is_pruned = false;             ///< none is unmet, but a counterpart was pruned
 };
 
 /// Returns the decided ranges among the job's blocked tasks in `among`, in ascending order.

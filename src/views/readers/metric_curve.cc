@@ -42,14 +42,14 @@ struct AxisTrend {
   bool mostly_repeats() const { return 2 * (rises + falls) + 1 < count; }
 };
 
-/// A column that restarts once belongs to a run that was started again. One that does so more often
-/// counts within something else.
+/// A column that returns to its first value counts within something else, such as a fold or a
+/// phase.
 std::optional<AxisKind> choose_axis(const std::vector<LoggedPoint>& points) {
   for (const AxisKind kind :
        {AxisKind::global_step, AxisKind::step, AxisKind::epoch, AxisKind::batch}) {
     const AxisTrend trend(points, kind);
     if (2 * trend.count > points.size() && !trend.counts_within_epoch &&
-        (trend.restarts < 2 || trend.is_newest_first()) &&
+        (trend.restarts == 0 || trend.is_newest_first()) &&
         (kind == AxisKind::epoch || !trend.mostly_repeats()))
       return kind;
   }

@@ -14,6 +14,17 @@ namespace {
 
 constexpr std::size_t max_sampled_series = 256;
 
+/// Whether the text starts with a date such as 20260301, or with recent seconds since 1970.
+bool starts_with_compact_time(std::string_view text) {
+  const std::string_view digits = TextCursor(text).take_while(is_digit);
+  const auto pair_at = [&](std::size_t at) {
+    return number_in<int>(digits.substr(at, 2)).value_or(0);
+  };
+  if (pair_at(0) != 20)
+    return digits.size() >= 10 && pair_at(0) >= 15 && !digits.ends_with("00000");
+  return pair_at(4) >= 1 && pair_at(4) <= 12 && pair_at(6) >= 1 && pair_at(6) <= 31;
+}
+
 /// Removes a time such as 2026-03-01_12-00-00 or 1772366400.25 from a name. A directory of
 /// SummaryWriter, Mar01_12-00-00_HOST, also loses the host that `file` names.
 std::string without_time(std::string_view name, std::string_view file) {
@@ -27,7 +38,10 @@ std::string without_time(std::string_view name, std::string_view file) {
     return std::string(name);
   }
   std::size_t start = shape.npos;
-  for (const char* form : {"9999-99-99", "9999_99_99", "99-99-99", "99:99:99", "99999999"})
+  if (const std::size_t at = shape.find("99999999");
+      at != shape.npos && starts_with_compact_time(name.substr(at)))
+    start = at;
+  for (const char* form : {"9999-99-99", "9999_99_99", "99-99-99", "99:99:99"})
     start = std::min(start, shape.find(form));
   if (start == shape.npos || name[start] > '2' || (start > 0 && name[start - 1] == '.'))
     return std::string(name);
@@ -85,8 +99,9 @@ bool is_event_file(std::string_view path) { return file_name_in(path).contains("
 
 bool is_loss(std::string_view name) {
   const std::string lower = to_lower(name);
-  return std::ranges::any_of(split("loss mse nll perplexity", ' '),
-                             [&](std::string_view word) { return lower.contains(word); });
+  const auto has = [&](std::string_view word) { return lower.contains(word); };
+  return std::ranges::any_of(split("loss mse nll perplexity", ' '), has) &&
+         std::ranges::none_of(split("best scale msec", ' '), has);
 }
 
 std::string series_path(std::string_view path) {
