@@ -187,7 +187,7 @@ def test_versions_are_joined_and_the_newest_trainer_state_counts(node):
 def test_large_numbers_are_not_times_and_only_a_loss_diverges(node):
     job = with_directories(node, {"n_10000000/m.csv": "loss,best_loss\n1,inf\n", "n_20000000/m.csv": "loss\n2\n"},
                            {"n_10000000/m.csv": "loss,best_loss\n3,3\n", "n_20000000/m.csv": "loss\n4\n"})
-    best = compare(node, job, "--metrics", "*/m.csv", "--sort", "n_10000000/loss")["runs"][0]
+    best = compare(node, job, "--metrics", "**/m.csv", "--sort", "n_10000000/loss")["runs"][0]
     assert (best["metrics"]["n_10000000/loss"], best["metrics"]["n_20000000/loss"]) == (1, 2)
 
 

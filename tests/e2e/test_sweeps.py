@@ -36,7 +36,7 @@ def test_a_name_covers_the_newest_run_of_each_point(run):
     ok(run, "run", "--after", "s", "--", "true")
     assert b"consists of" in run("run", "--data", "s:m.json", "--", "true").stderr
     assert b"consists of" in run("run", "--after", "s:each", "--array", "0-1", "--", "true").stderr
-    ok(run, "cancel", ok(run, "rerun", "s", "--grid", "n=1", "--hold"))
+    ok(run, "cancel", ok(run, "rerun", "s", "--grid", "n=1", "--cpus", "4000", "--allow-pending"))
     assert "1.0" in task_rows(run, "s")
     ok(run, "run", "--name", "s", "--grid", "n=2", *SCORE)
     assert list(task_rows(run, "s")) == ["6.0"]

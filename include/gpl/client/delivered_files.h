@@ -30,7 +30,7 @@ class DeliveredFiles {
   bool contains(const artifact::Entry& file) { return has(file, "") || has(file, "-"); }
   /// Whether it, or the file of which it is a copy, came from an array task that had not succeeded.
   bool is_unfinished(const artifact::Entry& file) {
-    return (has(file, "-") || has(file, "C")) && !has(file, "");
+    return (has(file, "-") || has(file, "C" + file.path)) && !has(file, "");
   }
   bool has_users_data(const artifact::Entry& file) { return has(file, "U"); }
   /// Whether a job of this program delivered it. See `program_of`.

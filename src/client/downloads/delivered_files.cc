@@ -19,11 +19,11 @@ namespace {
 constexpr std::size_t delivered_key_bytes = 8;
 constexpr std::size_t max_delivered_record_bytes = std::size_t{32} << 20U;
 
-/// A file keeps its key when it is renamed. The kind "C" also holds for a copy.
+/// A file keeps its key when it is renamed. The kind "C" and a path also holds for a copy.
 std::uint64_t delivered_key(const artifact::Entry& file, const std::string& kind) {
   std::string bytes = kind;
-  for (const std::uint64_t number :
-       {kind == "C" ? 0 : file.inode, file.size_bytes, static_cast<std::uint64_t>(file.mtime_ns)})
+  for (const std::uint64_t number : {kind.starts_with('C') ? 0 : file.inode, file.size_bytes,
+                                     static_cast<std::uint64_t>(file.mtime_ns)})
     append_le(bytes, number, sizeof number);
   return artifact::quick_sum(bytes);
 }
@@ -88,11 +88,12 @@ std::string program_of(const JobSpec& spec) {
 
 void record_delivered(const std::string& target, const std::vector<artifact::Entry>& files,
                       bool are_unfinished, const std::string& program) {
-  std::vector<std::string> kinds = {are_unfinished ? "-" : "", "P" + program};
-  if (are_unfinished) kinds.emplace_back("C");
+  const std::vector<std::string> kinds = {are_unfinished ? "-" : "", "P" + program};
   std::string keys;
-  for (const artifact::Entry& file : files)
+  for (const artifact::Entry& file : files) {
     add_delivered_keys(keys, target + "/" + file.path, kinds);
+    if (are_unfinished) add_delivered_keys(keys, target + "/" + file.path, {"C" + file.path});
+  }
   append_delivered_keys(keys);
 }
 

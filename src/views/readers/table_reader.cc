@@ -1,6 +1,7 @@
 #include "gpl/views/table_reader.h"
 
 #include <algorithm>
+#include <charconv>
 #include <cstdlib>
 #include <utility>
 
@@ -35,14 +36,13 @@ std::optional<std::size_t> find_json_start(std::string_view text) {
 }  // namespace
 
 std::optional<double> table_number(std::string_view text) {
-  // strtod also takes leading spaces, hexadecimal numbers and "nan(1)".
-  if (text.empty() || is_whitespace(text[0]) || text.find_first_of("xX(") != std::string_view::npos)
-    return std::nullopt;
-  const std::string terminated(text);
-  char* end = nullptr;
-  const double number = std::strtod(terminated.c_str(), &end);
-  if (end != terminated.c_str() + terminated.size()) return std::nullopt;
-  return number;
+  if (text.starts_with('+') && !text.starts_with("+-")) text.remove_prefix(1);
+  double number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  // from_chars also takes "nan(1)".
+  if (text.empty() || end != text.data() + text.size() || text.ends_with(')')) return std::nullopt;
+  // strtod rounds a number beyond the range to infinity or zero.
+  return error == std::errc() ? number : std::strtod(std::string(text).c_str(), nullptr);
 }
 
 std::optional<std::string> with_decimal_point(const std::string& cell) {
