@@ -135,7 +135,8 @@ def test_a_copied_project_keeps_its_results_and_repeats_its_failures(run):
     run.command("cp", "-a", run.work, run.base / "copy", check=True)
     assert b"skipped 1 task " in sweep("a", "--skip-existing").stderr
     sweep("b", "--quiet")
-    assert results(run.base / "copy", "o") == {"0_n=0": "1\n", "0_n=0@b": "3\n", "1_n=1": "2\n", "1_n=1@b": "3\n"}
+    assert results(run.base / "copy", "o") == {
+        "0_n=0": "1\n", "0_n=0@b": "3\n", "1_n=1": "1\n", "1_n=1@a": "2\n", "1_n=1@b": "3\n"}
     assert list(task_rows(run, "a")) == ["2.1"]
 
 
