@@ -10,6 +10,7 @@
 #include "gpl/attempt/docker_lifeline.h"
 #include "gpl/attempt/terminal.h"
 #include "gpl/gang/roles.h"
+#include "gpl/posix/error.h"
 #include "gpl/posix/file.h"
 #include "gpl/posix/process_info.h"
 #include "gpl/slurm/runtime/batch_script.h"
@@ -71,6 +72,7 @@ int run_remote_shell(const std::vector<std::string>& words, bool is_for_launcher
 int remote_shell(Call& call) {
   if (!wants_json()) return run_remote_shell(call.options.rest, false);
   const posix::Fd out(::dup(STDOUT_FILENO));
+  if (out.get() < 0) return complain_of(posix::io_error("cannot duplicate standard output"), 255);
   ::dup2(STDERR_FILENO, STDOUT_FILENO);
   const int code = run_remote_shell(call.options.rest, false);
   ::dup2(out.get(), STDOUT_FILENO);

@@ -46,7 +46,7 @@ std::size_t rank_metrics_name(const std::string& path) {
 /// other numbers, as in version_3 or a date, or the values of a grid.
 std::string generalize_metrics_path(const wire::ResultFile& file,
                                     const std::vector<wire::ResultFile>& files) {
-  const std::string path = relative_path(file.path);
+  std::string path = relative_path(file.path);
   std::string name(last_name_of(path));
   std::size_t stem = std::min(name.find_first_of("0123456789"), name.rfind('.'));
   bool varies = std::ranges::any_of(path, is_digit) || name == "trainer_state.json";

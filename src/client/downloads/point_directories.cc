@@ -27,7 +27,8 @@ std::string without_task_number(const std::string& directory) {
 /// The directory's name without its number, if that spells out all values. Otherwise "/".
 std::string telling_name(const Grid& grid, TaskId task) {
   std::string spelled;
-  for (const auto& [name, text] : task_values(grid, task)) spelled += "_" + name + "=" + text;
+  for (const auto& [name, text] : task_values(grid, task))
+    spelled.append("_").append(name).append("=").append(text);
   return !has_attached_rows(grid) && without_task_number(task_directory(grid, task)) == spelled
              ? spelled
              : "/";
@@ -103,7 +104,7 @@ PointRecord::Rows PointRecord::find(TaskId task, bool skips_existing) const {
 }
 
 std::string PointRecord::choose(TaskId task, JobId job) const {
-  const std::string usual = task_directory(*grid_of(job_), task);
+  std::string usual = task_directory(*grid_of(job_), task);
   // An unknown directory may hold an earlier sweep's results, which a new name must not replace.
   for (const auto& [name, row] : find(task, false))
     if (std::error_code error;
