@@ -6,9 +6,10 @@ from members import ok
 DAY_MS = 86_400_000
 
 
-def test_a_source_is_kept_for_a_week(gpl, run):
+def test_a_source_is_kept_for_the_age_that_is_set(gpl, run):
     with Cluster(gpl, run.base, 1) as lab:
         node = lab.nodes[0]
+        ok(node, "history", "--keep", "7d")
         for text in "first", "second":
             (node.place.work / "train.py").write_text(text)
             ok(node, "run", "--", "true")

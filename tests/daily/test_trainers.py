@@ -28,7 +28,7 @@ def joined(files, pattern):
 
 @pytest.mark.parametrize("library, patterns, loss", [
     ("trainer", ["**/trainer_state.json"], "eval_loss"), ("lightning", ["**/metrics.csv", EVENTS], "val_loss"),
-    ("keras", ["out/history.json", "out/log.csv"], "val_loss"), ("writer", [EVENTS], "train/loss")])
+    ("keras", ["out/log.csv", "out/history.json"], "val_loss"), ("writer", [EVENTS], "train/loss")])
 def test_a_sweep_with_a_resumed_run(gpl, run, library, patterns, loss):
     python = os.environ["GPL_TRAINERS_ENV"] + "/bin/python"
     with Cluster(gpl, run.base, 2) as lab:
