@@ -184,7 +184,7 @@ warning. A default of the project does not.
 *--notify* _COMMAND_
 	When the job ends with any outcome, queue a job of the same owner, named notify-_JOB_, that
 	runs _COMMAND_ with *sh -c*. Its standard input is one line: the ended job's object from
-	*gpl status --json*, with *schema* and without *used*, *provenance* and *grid*. The counts of
+	*gpl status --json*, with *schema* and without *used*, *provenance*, *grid* and *task_rows*. The counts of
 	kept files cover only that machine. An array or a version of a service notifies once.
 
 	The command has the job's input files and variables, but not its secrets, Python

@@ -26,7 +26,7 @@ def test_a_notification_gets_the_json_without_a_client_or_a_free_cpu(gpl):
         worker.work_on()
         message = received(inbox)
         status = services.status(laptop, job)
-        del status["used"], status["provenance"], status["grid"]
+        del status["used"], status["provenance"], status["grid"], status["task_rows"]
         assert message == {"schema": 1, **status} and message["exit_status"] == 3
         ok(laptop, "wait", f"notify-{job}")
         notification = services.status(laptop, f"notify-{job}")

@@ -33,8 +33,8 @@ def test_mypy_accepts_the_documented_examples_and_rejects_mistakes(run):
 
 
 @pytest.mark.parametrize("options, command, added, omitted", [
-    ("FunctionOptions", "call", {"coalesce", "stream"}, {"result", "dry_run"}),
-    ("ActorOptions", "call", {"replicas", "restarts", "concurrency"}, {"result", "dry_run", "retries"}),
+    ("FunctionOptions", "call", {"coalesce", "stream"}, {"result", "dry_run", "json"}),
+    ("ActorOptions", "call", {"replicas", "restarts", "concurrency"}, {"result", "dry_run", "json", "retries"}),
     ("RunOptions", "run", {"input", "capture_output", "text", "check"}, set()),
     ("ServeOptions", "serve", set(), {"name"})])
 def test_the_keywords_are_the_flags_of_the_binary(run, options, command, added, omitted):

@@ -90,7 +90,8 @@ def test_the_output_directory_does_not_lead_into_a_repository(home):
 @pytest.mark.parametrize("shape", [("--grid", "seed=1:2"), ("--array", "0-1")])
 def test_a_second_array_says_how_to_get_the_first_ones_files_back(home, shape):
     def train(text):
-        return messages(home, "run", *shape, "--out", "m*", "--", "sh", "-c", f"echo {text} > m$GPL_TASK_ID")
+        (home.place.work / "train.sh").write_text(f"echo {text} > m$GPL_TASK_ID")
+        return messages(home, "run", *shape, "--out", "m*", "--", "sh", "train.sh")
 
     assert "replaces" not in train("adam") + train("adam")
     assert [path.read_text() for path in take_advice(home, train("sgd")).rglob("m?")] == ["adam\n"] * 2
