@@ -648,8 +648,8 @@ more than 1,000 gaps. If none remains, *gpl* submits no job and exits with 0.
 The job continues your newest sweep of its name and directory; see SWEEPS in *gpl*(1). *--no-stage* is refused.
 
 In a grid, a task is skipped if a directory has the whole results of exactly its values, whatever
-the number in its name. They must be from the same sweep, even if its command has changed, or from the same command and *--env* under
-no other name. An unnamed job continues the unnamed sweep whose results are here. A directory that
+the number in its name. They must be from the same named sweep, even if its command has changed, or from the same command and *--env* under
+no other name. A directory that
 *gpl* did not download here counts only if its name spells out all values.
 
 # GRIDS

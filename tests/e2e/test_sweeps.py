@@ -106,7 +106,10 @@ def test_another_sweep_gets_directories_of_its_own(run):
     sweep("a", "--name", "sgd")
     ok(run, "wait", ok(run, "rerun", "sgd"))
     ok(run, "get", "sgd")
-    assert results(run.work, "model") == {"0_n=1": "a 2\n", "0_n=1@3": "b 3\n", "0_n=1@sgd": "a 5\n"}
+    sweep("b", "--skip-existing")
+    sweep("c", "--skip-existing")
+    assert results(run.work, "model") == {
+        "0_n=1": "a 2\n", "0_n=1@3": "b 3\n", "0_n=1@6": "c 6\n", "0_n=1@sgd": "a 5\n"}
 
 
 def test_a_sweep_with_hundreds_of_ranges_knows_its_failures(run):

@@ -75,7 +75,8 @@ PointRecord::PointRecord(std::string target, const JobDescription& job, JobId sw
     if (const SweepMark& holder = row->second.sweep; holder.name == sweep_.name)
       best = std::max(best, {holder.recipe == sweep_.recipe, holder.first_job});
   }
-  if (sweep == JobId{}) sweep_.first_job = best.second;
+  // Without a name, only the command says that this is the same sweep.
+  if (sweep == JobId{} && (best.first || sweep_.name != 0)) sweep_.first_job = best.second;
 }
 
 PointRecord::Rows PointRecord::find(TaskId task, bool skips_existing) const {
